@@ -537,3 +537,17 @@ tests:
             exp_annotations:
               summary: n1 of a cannot check raft.link
               description: "The next failover is not known to work. `patroni-raft list` shows the cause and the next step."
+
+  - name: a standby with other rules than the leader
+    interval: 1m
+    input_series:
+      - {series: 'patroni_raft_condition{scope="a",name="n2",code="config.differs",status="problem",level="warning"}', values: '1x20'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: PatroniRaftRiskySetting, exp_alerts: []}
+      - eval_time: 16m
+        alertname: PatroniRaftRiskySetting
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a, name: n2, code: config.differs}
+            exp_annotations:
+              summary: n2 of a has the risk config.differs
+              description: "`patroni-raft list` names the setting. Silence this code if the setting is deliberate."

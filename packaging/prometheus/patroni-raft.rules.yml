@@ -86,6 +86,14 @@ groups:
           summary: "{{ $labels.name }} of {{ $labels.scope }} cannot check {{ $labels.code }}"
           description: "The next failover is not known to work. `patroni-raft list` shows the cause and the next step."
 
+      - alert: PatroniRaftRiskySetting
+        expr: max by (scope, name, code) (patroni_raft_condition{code=~"archive.replaced|certificate.mixed|config.differs|sync.not-waiting"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name }} of {{ $labels.scope }} has the risk {{ $labels.code }}"
+          description: "`patroni-raft list` names the setting. Silence this code if the setting is deliberate."
+
       - alert: PatroniRaftDiskLow
         expr: patroni_raft_problem{code="disk.low"} == 1
         for: 30s

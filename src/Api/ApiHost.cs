@@ -187,7 +187,7 @@ public sealed class ApiHost : IAsyncDisposable
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             SetLimits(kestrel, options.Connections);
-            foreach (IPAddress address in addresses)
+            foreach (IPAddress address in shared is null ? LocalhostListener.AddTo(addresses, options, loggers) : addresses)
             {
                 kestrel.Listen(address, options.Port, listen =>
                 {

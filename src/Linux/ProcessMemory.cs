@@ -19,6 +19,23 @@ public static partial class ProcessMemory
         }
     }
 
+    /// <summary>glibc otherwise gives the threads up to eight arenas for each processor, and cannot trim them fully.</summary>
+    public static void LimitArenas()
+    {
+        const int ArenaMax = -8;
+        try
+        {
+            _ = MallocOption(ArenaMax, 2);
+        }
+        catch (EntryPointNotFoundException)
+        {
+            // Only glibc has this function.
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "mallopt")]
+    private static partial int MallocOption(int option, int value);
+
     [LibraryImport("libc", EntryPoint = "malloc_trim")]
     private static partial int MallocTrim(nuint padding);
 }

@@ -17,6 +17,8 @@ internal static class MemberReports
         {
             if ((string?)condition!["status"] == "not_checked")
                 yield return $"{string.Join(',', condition["members"]!.AsArray())} not_checked {condition["code"]}: {condition["message"]}";
+            else if ((string?)condition["source"] == "cluster" && condition["members"] is JsonArray and [var name])
+                yield return $"{name} {condition["code"]}: {condition["message"]}";
         }
     }
 }

@@ -24,7 +24,8 @@ public sealed partial class BackupManager
     private readonly Func<bool> isPrimary;
     private readonly ILogger log;
     private readonly BackgroundJobs jobs;
-    private readonly BackgroundJob<Attempt> cleaning, installing, proposing, reading;
+    private readonly BackgroundJob<bool> cleaning, installing;
+    private readonly BackgroundJob<Attempt> proposing, reading;
     private readonly List<BackupOrder> orders = [];
     private BackupTracker tracker = new();
     private string? installed;
@@ -37,8 +38,8 @@ public sealed partial class BackupManager
             (configuration, cluster, proposer, repositories, isPrimary, log);
         this.jobs = jobs;
         Monitor = new(configuration, cluster, repositories, jobs);
-        cleaning = jobs.Create<Attempt>("the cleanup after earlier backup runs");
-        installing = jobs.Create<Attempt>("the configuration of pgBackRest");
+        cleaning = jobs.Create<bool>("the cleanup after earlier backup runs");
+        installing = jobs.Create<bool>("the configuration of pgBackRest");
         proposing = jobs.Create<Attempt>("the report of a backup run");
         reading = jobs.Create<Attempt>("the reading of the backup repository");
     }
@@ -90,7 +91,8 @@ public sealed partial class BackupManager
         long kept = keep ?? RetentionRules.Configured(State.Settings.Backup, before, DateTimeOffset.UtcNow);
         try
         {
-            IReadOnlyList<StoredBackup> after = await BackupExpiry.RunAsync(tool, before, kept, releasesClean, cancellation);
+            IReadOnlyList<StoredBackup> after =
+                await BackupExpiry.RunAsync(tool, before, State.Settings.Backup, kept, releasesClean, cancellation);
             return [.. before.Select(static backup => backup.Label).Except(after.Select(static backup => backup.Label))];
         }
         finally
@@ -107,10 +109,13 @@ public sealed partial class BackupManager
     /// <summary>Called in every turn of the HA loop.</summary>
     internal void Turn(AppliedCluster applied, CancellationToken ending)
     {
-        if (!cleaning.IsRunning && cleaning.Last is null) Start(cleaning, 0, CleanAsync, ending);
+        // A repeated cleanup must not meet a run of this agent.
+        if (started is null && cleaning.Last is null) cleaning.Start(0, CleanAsync, ending);
         if (applied is not { IsCurrent: true, State: var state }) return;
+        // The error of a former repository must not delay the new one.
+        if (installing.Error is not null && state.Settings.Backup.Repository != installed) installing.Reset();
         if (state.Settings.Backup.Repository is { } name
-            && Start(installing, name == installed ? InstallEveryMs : 0, stop => InstallAsync(name, stop), ending)) installed = name;
+            && installing.Start(name == installed ? InstallEveryMs : 0, stop => InstallAsync(name, stop), ending)) installed = name;
         // The cleanup would kill the programs of a new run.
         if (cleaning.IsRunning) return;
         orders.Clear();
@@ -170,7 +175,7 @@ public sealed partial class BackupManager
         }, CancellationToken.None);
     }
 
-    private bool Start(BackgroundJob<Attempt> job, long pauseMs, Func<CancellationToken, Task> work, CancellationToken ending) =>
+    private void Start(BackgroundJob<Attempt> job, long pauseMs, Func<CancellationToken, Task> work, CancellationToken ending) =>
         job.Start(pauseMs, stop => TryAsync(work, job.Last?.Value, stop), ending);
 
     /// <summary>Logs a new failure. A broken repository is already a problem of the runs, the archiver and the rehearsals.</summary>
@@ -189,19 +194,19 @@ public sealed partial class BackupManager
         return new(last?.Number + 1 ?? 0, failure);
     }
 
-    private Task CleanAsync(CancellationToken cancellation)
+    private Task<bool> CleanAsync(CancellationToken cancellation)
     {
         if (Directory.Exists(Repositories.Named("").Home)) BackupJob.KillLeftovers(Repositories.Settings);
         Repositories.Verification.CleanUp();
-        return Task.CompletedTask;
+        return Task.FromResult(true);
     }
 
-    private async Task InstallAsync(string name, CancellationToken cancellation)
+    private async Task<bool> InstallAsync(string name, CancellationToken cancellation)
     {
         BackupRepository repository = Repositories.Named(name);
         await Repositories.InstallAsync(repository, cancellation);
         // A fixed name for operators who run pgBackRest themselves.
-        DurableFile.WriteIfChanged(Path.Combine(repository.Home, "pgbackrest.conf"), File.ReadAllText(repository.ConfigFile));
+        return DurableFile.WriteIfChanged(Path.Combine(repository.Home, "pgbackrest.conf"), File.ReadAllText(repository.ConfigFile));
     }
 
     /// <summary>Records a gap in the repository, which leads to a full backup.</summary>

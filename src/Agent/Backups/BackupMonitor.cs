@@ -93,7 +93,7 @@ public sealed class BackupMonitor(
             && stored.Count(static backup => backup.IsFull) > RetentionRules.Configured(policy, stored, now))
             problems.Add(new(ProblemCodes.BackupInherited, $"no backup expires, because {inherited}"));
         IReadOnlyList<RecoveryInterval> found =
-            await windows.ReadAsync(settings, survey, readsAllWal ? stored : survey.Own.Take(1), cancellation);
+            await windows.ReadAsync(settings, survey, readsAllWal ? survey.Present : survey.Own.Take(1), cancellation);
         lock (publishing)
         {
             IReadOnlyList<RecoveryInterval>? window = readsAllWal ? found : Extend(Status, survey, found);
@@ -115,5 +115,5 @@ public sealed class BackupMonitor(
     private static MemberProblem ChecksumProblem(RepositorySurvey survey, StoredBackup damaged, string relations) =>
         new(ProblemCodes.BackupChecksum, $"the backup {damaged.Label} found invalid page checksums on {damaged.Member ?? "the primary"} in {relations}; "
             + (RetentionRules.LastClean(survey.Contents.Backups) is { } clean ? $"the last clean backup {clean.Label} does not expire; " : "")
-            + "switch over to an intact replica or repair the data, and run 'patroni-raft backup now --full'");
+            + "switch over to an intact replica, run 'patroni-raft backup now --full', and then reinit the damaged member");
 }

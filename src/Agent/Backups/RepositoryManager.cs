@@ -49,7 +49,7 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         await RequireNoOtherArchiveAsync(settings, cancellation);
         PgBackRest tool = await InstallAsync(repository, cancellation);
         await tool.CheckAsync(cancellation);
-        tool.CheckSpool();
+        if (tool.WhyNoWorkDirectory() is { } obstacle) throw new IOException(obstacle);
         await tool.RunAsync(["start"], cancellation, ProbeOf(repository, settings.Name));
         await tool.RunAsync([$"--pg1-path={settings.DataDir}", "--no-online", "stanza-create"], cancellation, ProbeOf(repository, settings.Name));
         return await ArchiveAudit.ShowAsync(settings, "archive_mode", cancellation) == "off";

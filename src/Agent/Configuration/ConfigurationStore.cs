@@ -21,6 +21,9 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
     /// <summary>Raised when the effect of managed TLS has changed.</summary>
     public event Action? TlsChanged;
 
+    /// <summary>The configuration that a start would read now, or null if it is invalid. Changes nothing.</summary>
+    public NodeConfiguration? ReadNext() => ConfigurationLoader.Load(request).Configuration;
+
     /// <summary>Reads everything again; identity, directories, the API's port and the Raft group keep their values until a restart, with a notice.</summary>
     /// <param name="check">Further problems of what was read; with any the configuration in force stays.</param>
     public ConfigurationResult Reload(Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>>? check = null)
@@ -44,7 +47,7 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
             bool takesPasswords = old.Raft.Password is not null && next.Raft.Password is not null;
             var passwords = takesPasswords ? next.Raft : old.Raft;
             foreach (var path in new[] { "name", "scope", "namespace", "raft", "restapi.listen", "restapi.request_queue_size", "postgresql.data_dir",
-                "postgresql.config_dir", "postgresql.config_base_name" })
+                "restapi.listen_localhost", "postgresql.config_dir", "postgresql.config_base_name" })
             {
                 if (!Same(NeedingRestart(started, path, takesPasswords), NeedingRestart(next.Document, path, takesPasswords)))
                 {

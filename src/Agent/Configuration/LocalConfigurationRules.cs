@@ -78,6 +78,13 @@ internal static partial class LocalConfigurationRules
 
     private static void Pooler(SettingMap pooler, ICollection<ConfigurationProblem> problems)
     {
+        // The timeouts alone apply to the poolers of 'proxy setup'.
+        bool hasOwn = pooler.Entries.Any(static entry => entry.Key is not ("pause_timeout" or "resume_timeout"));
+        foreach (var key in ((string[])["hosts", "username"]).Where(key => hasOwn && pooler[key] is null))
+        {
+            Conflict(problems, $"pooler.{key}", pooler, "is required", ConfigurationProblemKind.Missing);
+        }
+
         foreach (var text in PoolerSettings.HostsOf(pooler).Where(static text => PoolerSettings.Read(text) is null))
         {
             Conflict(problems, "pooler.hosts", pooler["hosts"], $"'{text}' must be host:port", ConfigurationProblemKind.WrongType);

@@ -116,6 +116,8 @@ public static class LocalConfigurationSchema
         Choice("verify_client", "Require a client certificate: never (none), for write requests (optional), or for all requests (required).", ["none", "optional", "required"], "none", Local),
         Of("allowlist", SettingType.TextList, "Hosts and networks that may send write requests.", "", Local),
         Of("allowlist_include_members", SettingType.Boolean, "Add the addresses of all members to the allowlist.", "false", Local),
+        Of("listen_localhost", SettingType.Boolean,
+            "Also listen on 127.0.0.1, if the port is free there and is not shared with Raft.", "false", Local),
         Of("trust_loopback", SettingType.Boolean,
             "Without raft.password: accept unauthenticated Raft group requests from loopback. Unsafe with a proxy on this machine.", "false", Local),
         UserMap("http_extra_headers", "Headers added to every response.", Local),
@@ -209,8 +211,8 @@ public static class LocalConfigurationSchema
     private static SettingSchema Pooler() =>
         Section("pooler", "PgBouncer instances to pause during a switchover, so clients keep their connections. Use the same values on every node with PostgreSQL.",
     [
-        Of("hosts", SettingType.TextList, "host:port of every PgBouncer. The default port is 6432.", "", Local, required: true),
-        Of("username", SettingType.Text, "A user listed in PgBouncer's admin_users.", "", Local, required: true),
+        Of("hosts", SettingType.TextList, "host:port of every PgBouncer that is not from 'proxy setup'. The default port is 6432.", "", Local),
+        Of("username", SettingType.Text, "A user listed in PgBouncer's admin_users. Required with hosts.", "", Local),
         Of("password", SettingType.Secret, "Password of that user.", "", Local),
         Of("sslmode", SettingType.Text, "libpq sslmode of these connections.", "prefer", Local),
         Of("sslrootcert", SettingType.Text, "CAs of the PgBouncers (PEM).", "", Local),

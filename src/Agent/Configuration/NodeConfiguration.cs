@@ -251,6 +251,9 @@ public sealed record RestApiSettings
     /// <summary>Connections that wait to be accepted at most; <c>null</c> for the usual number.</summary>
     public required int? RequestQueueSize { get; init; }
 
+    /// <summary><c>listen_localhost</c>.</summary>
+    public bool ListensOnLocalhost { get; init; }
+
     /// <summary>Whether the API serves HTTPS. Only a restart changes the protocol, even if a reload changes <see cref="CertFile"/>.</summary>
     public required bool IsHttps { get; init; }
 

@@ -109,6 +109,7 @@ internal static class NodeConfigurationReader
             VerifyClient = Enum.TryParse<VerifyClient>(Text(r, "verify_client"), true, out var verify) ? verify : VerifyClient.None,
             Allowlist = [.. SettingReader.Texts(r["allowlist"]) ?? []],
             AllowlistIncludeMembers = Flag(r, "allowlist_include_members"),
+            ListensOnLocalhost = Flag(r, "listen_localhost"),
             TrustLoopback = Flag(r, "trust_loopback"),
             HttpExtraHeaders = [.. Texts(r.Section("http_extra_headers"))],
             HttpsExtraHeaders = [.. Texts(r.Section("https_extra_headers"))],

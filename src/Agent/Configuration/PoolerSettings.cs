@@ -19,6 +19,15 @@ public sealed record PoolerSettings(ImmutableArray<PostgresAddress> Hosts, Crede
     /// <summary>The poolers as the log names them.</summary>
     public ImmutableArray<string> Names { get; } = [.. Hosts.Select(static host => host.ToString())];
 
+    /// <summary>The logins at the poolers from <c>proxy setup</c>, which serve only this cluster.</summary>
+    public ImmutableDictionary<PostgresAddress, Credentials> Managed { get; init; } = [];
+
+    /// <summary>The administrator of a pooler.</summary>
+    public Credentials UserOf(PostgresAddress host) => Managed.GetValueOrDefault(host, User);
+
+    /// <summary>The databases to pause at a pooler; all when empty.</summary>
+    public ImmutableArray<string> DatabasesOf(PostgresAddress host) => Managed.ContainsKey(host) ? [] : Databases;
+
     internal static PoolerSettings? From(SettingMap section, string baseDirectory)
     {
         if (section["hosts"] is null) return null;

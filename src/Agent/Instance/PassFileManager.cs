@@ -44,8 +44,8 @@ internal sealed partial class PassFileManager(LocalInstance instance)
         if (!await instance.Configuration.RefreshPassFileAsync(ReplicationPassword.ChooseAsync, cancellation)) return false;
         ILogger log = instance.Logger<PassFileManager>();
         LogChanged(log, path);
-        // Without the signal, a rejected standby waits for wal_retrieve_retry_interval. A postmaster handles signals once it has written its file.
-        if (PostmasterPidFile.Read(instance.Settings.DataDir) is { } file && file.Pid == instance.Controller.Current?.Pid) instance.Controller.Reload();
+        // Without the signal, a rejected standby waits for wal_retrieve_retry_interval.
+        instance.Controller.Reload();
         return true;
     }
 

@@ -14,6 +14,9 @@ public interface INode
     /// <summary>The node as of the last turn of the HA loop; never null, never waits.</summary>
     NodeSnapshot Snapshot { get; }
 
+    /// <summary>Completes when <see cref="Snapshot"/> may have changed.</summary>
+    Task NextSnapshotAsync() => Task.Delay(TimeSpan.FromMilliseconds(100));
+
     /// <summary>How long a proposal of this node took until its outcome was known; called on the proposer's thread, must not block.</summary>
     event Action<TimeSpan>? Committed;
 

@@ -81,6 +81,9 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     }
 
     /// <inheritdoc/>
+    public Task NextSnapshotAsync() => driver.NextSnapshotAsync();
+
+    /// <inheritdoc/>
     public override PostgresSettings Postgres => parts.Instance.Settings;
 
     /// <summary>Runs until the agent ends; returns the exit code.</summary>
@@ -107,10 +110,8 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         return code ?? 1;
     }
 
-    /// <summary>Sends SIGHUP to PostgreSQL. Returns false before the postmaster has its PID file, because the signal could end it.</summary>
-    public bool ReloadPostgres() =>
-        PostmasterPidFile.Read(Postgres.DataDir) is { } file && file.Pid == parts.Instance.Controller.Current?.Pid
-        && parts.Instance.Controller.Reload() is not SignalResult.Refused;
+    /// <summary>Sends SIGHUP to PostgreSQL. Returns false if it is not running.</summary>
+    public bool ReloadPostgres() => parts.Instance.Controller.Reload() is not SignalResult.Refused;
 
     /// <summary>Asks the agent to stop PostgreSQL, to give leadership away, and to end.</summary>
     public void RequestShutdown()

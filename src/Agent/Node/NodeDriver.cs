@@ -34,6 +34,8 @@ internal sealed partial class NodeDriver(
     /// <summary>The node as of the last turn.</summary>
     public NodeSnapshot Snapshot => status.Snapshot;
 
+    public Task NextSnapshotAsync() => status.NextSnapshotAsync();
+
     /// <summary>Begins with the lease of an earlier life of the agent; before the first turn.</summary>
     public void Inherit(HeldLease left) => core = new(voter.Self, Proposer.NewNumber(), NodeMemory.Empty.Restore(left));
 

@@ -28,8 +28,10 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private readonly CollationMonitor collations = new(parts.Instance, parts.Ending);
-    private readonly RehearsalMonitor rehearsals = new(parts.Instance, voter.Configuration, parts.Configuration.TakeAgain, parts.Ending);
+    private readonly RehearsalMonitor rehearsals =
+        new(parts.Instance, voter.Configuration, parts.Poolers, parts.Configuration.TakeAgain, parts.Ending);
     private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync);
+    private readonly AdvisoryMonitor advisories = new();
     private readonly BootstrapEditTracker bootstrapEdits = new();
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
     private (NodeConfiguration Read, bool Votes, NodeConfiguration Tagged)? nonVoter;
@@ -70,7 +72,11 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Data = seen.Data,
             Server = seen.Server,
             Traits = Traits(node, seen),
-            Report = report with { TagsJson = MemberTags.WithRejectedBy(report.TagsJson, RehearsalRules.RejectedBy(state, rehearsed.Failures)) },
+            Report = report with
+            {
+                TagsJson = MemberTags.WithRejectedBy(rehearsals.WithDigests(report.TagsJson), RehearsalRules.RejectedBy(state, rehearsed.Failures)),
+                Advisories = advisories.Look(state, parts.Instance.Settings, seen.Status ?? seen.Last, now),
+            },
             Poolers = parts.Poolers.Work,
             Archive = parts.Backlog.Latest,
             Upgrade = parts.Upgrades.Observe(seen.ProgramVersion),
@@ -255,14 +261,15 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private NodeTraits Traits(NodeConfiguration node, Observation seen)
     {
         PostgresSettings postgres = parts.Instance.Settings;
+        PoolerSettings? poolers = parts.Poolers.Settings;
         bool restores = postgres.ConfiguredRestoreCommand is { } command ? command.Length > 0 : seen.HasRestoreCommand;
         if (traits is not { } known || !ReferenceEquals(known.Node, node) || !ReferenceEquals(known.Postgres, postgres)
-            || known.Traits.RestoresFromArchive != restores)
-            traits = known = (node, postgres, TraitsOf(node, postgres) with { RestoresFromArchive = restores });
+            || known.Traits.RestoresFromArchive != restores || known.Traits.Poolers != (poolers?.Names ?? []))
+            traits = known = (node, postgres, TraitsOf(node, postgres, poolers) with { RestoresFromArchive = restores });
         return known.Traits;
     }
 
-    private static NodeTraits TraitsOf(NodeConfiguration node, PostgresSettings postgres)
+    private static NodeTraits TraitsOf(NodeConfiguration node, PostgresSettings postgres, PoolerSettings? poolers)
     {
         TagSettings tags = node.Tags;
         return new()
@@ -277,8 +284,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             ClonesOverData = postgres.ClonesOverData,
             NoStream = tags.NoStream,
             ReplicateFrom = tags.ReplicateFrom is { Length: > 0 } from ? new NodeName(from) : null,
-            Poolers = node.Pooler?.Names ?? [],
-            ResumeTimeoutMs = (long)(node.Pooler?.ResumeTimeout.TotalMilliseconds ?? 0),
+            Poolers = poolers?.Names ?? [],
+            ResumeTimeoutMs = (long)(poolers?.ResumeTimeout.TotalMilliseconds ?? 0),
             ProxyUrl = node.Postgresql is { ProxyAddress: { } proxy } local ? $"postgres://{proxy}/{local.Database}" : "",
         };
     }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Agent.Addresses;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -39,6 +40,9 @@ public sealed record NodeSnapshot
     public ImmutableArray<SlotDuty> Slots { get; init; } = [];
     /// <summary>Which certificates of this node end soon, or cannot be used although they are new; empty when all is well.</summary>
     public string CertificateTrouble { get; init; } = "";
+
+    /// <summary>The one address for applications, or null.</summary>
+    public HostPort? ClientAddress { get; init; }
     /// <summary>The addresses that follow the primary; null when there are none.</summary>
     public VipView? Vip { get; init; }
     /// <summary>The other site, on the leader of a standby cluster; null elsewhere.</summary>

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
@@ -31,6 +32,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     private bool wasInDoubt;
     private long? doubtToldMs;
     private ImmutableArray<string> notWaitingTold = [];
+    private TaskCompletionSource? awaited;
     private volatile NodeSnapshot snapshot = former ?? new()
     {
         Self = voter.Self,
@@ -66,6 +68,13 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         if (level == loggedLevel) return;
         loggedLevel = level;
         LogDecision(level, decision.Reason, decision.Rule);
+    }
+
+    /// <summary>Completes after the next turn. Thread-safe.</summary>
+    public Task NextSnapshotAsync()
+    {
+        var created = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        return (Interlocked.CompareExchange(ref awaited, created, null) ?? created).Task;
     }
 
     /// <summary>Makes the snapshot, after what was decided is done or begun.</summary>
@@ -104,6 +113,9 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Slots = view.Server is ServerStopped ? SlotPlan.OfStored(view) : output.Effects.OfType<MaintainSlots>().FirstOrDefault()?.Plan ?? SlotPlan.Of(view),
             Vip = parts.Addresses.View(now),
             CertificateTrouble = voter.Certificates.Trouble,
+            ClientAddress = view.State.Proxies is [var proxy, ..] ? new(proxy.Endpoint, proxy.ClientPort())
+                : TlsSettings.EndpointOf(voter.Configuration.Current) is { } endpoint ? new(endpoint, view.Report.Port)
+                : null,
             Site = SiteView.Of(view, seen.Status),
             Rule = decided.Rule,
             Reason = decided.Reason,
@@ -118,6 +130,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Stall = stall is null ? StallCause.None : StallRules.ReportedCause(view),
             Log = voter.Backlog(),
         };
+        Interlocked.Exchange(ref awaited, null)?.SetResult();
         if (stall is not null && stall != lastStall) LogTrouble(stall);
         lastStall = stall;
         // The temporary server of a bootstrap has no role in the cluster. A former primary reports its role while it is stopped.

@@ -3,8 +3,10 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Agent.Rehearsals;
 using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -21,6 +23,8 @@ internal sealed partial class WitnessDriver : IDriver
     private readonly ILogger log;
     private readonly NodeCore core;
     private readonly TaskCompletionSource<int> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly RehearsalJob rehearsal;
+    private readonly UnitRehearsal units = new();
     private long lastSeenUnixSeconds;
     private long groupSeenMs = BootClock.NowMs;
     private volatile NodeSnapshot snapshot;
@@ -30,6 +34,8 @@ internal sealed partial class WitnessDriver : IDriver
         this.voter = voter;
         log = voter.Loggers.CreateLogger<WitnessAgent>();
         core = new(voter.Self, Proposer.NewNumber(), NodeMemory.Empty);
+        rehearsal = new(voter.Jobs, "the rehearsal of the witness", ProblemCodes.AgentFiles,
+            "check the mounts of the configuration file and the Raft directory", voter.Ending);
         Promises = new(voter.Self, voter.Cluster, voter.Configuration.Current.Raft.DataDirectory, static () => false);
         snapshot = MakeSnapshot();
     }
@@ -52,6 +58,7 @@ internal sealed partial class WitnessDriver : IDriver
         long now = BootClock.NowMs;
         if (voter.Raft.LeaderEndPoint is not null) (lastSeenUnixSeconds, groupSeenMs) = (DateTimeOffset.UtcNow.ToUnixTimeSeconds(), now);
         voter.Certificates.Look();
+        rehearsal.Start(async stop => [AgentRehearsal.Run(voter.Configuration), .. await units.RunAsync(null, stop)]);
         NodeOutput output = core.Step(Look(voter.Cluster.Current, now));
         if (output.Effects.Any(static effect => effect is EndAgent))
         {
@@ -83,7 +90,7 @@ internal sealed partial class WitnessDriver : IDriver
             Data = new NoData(),
             Server = new ServerStopped(),
             Traits = new(),
-            Report = new(),
+            Report = new() { Problems = Problems() },
             Raft = new()
             {
                 Address = voter.Address,
@@ -102,6 +109,12 @@ internal sealed partial class WitnessDriver : IDriver
         };
     }
 
+    private ProblemList Problems() => ProblemList.Of(
+    [
+        new(ProblemCodes.Certificate, voter.Certificates.Trouble), voter.Jobs.Problem,
+        .. RehearsalRules.Problems(RehearsalObservation.Of(rehearsal.Results).Failures),
+    ]);
+
     private NodeSnapshot MakeSnapshot() => new()
     {
         Self = voter.Self,
@@ -113,7 +126,7 @@ internal sealed partial class WitnessDriver : IDriver
             ApiUrl = $"{voter.Configuration.Current.RestApi.Url}/patroni",
             AgentVersion = Voter.Version,
             Note = voter.Certificates.Trouble,
-            Problems = ProblemList.Of(new MemberProblem(ProblemCodes.Certificate, voter.Certificates.Trouble), voter.Jobs.Problem),
+            Problems = Problems(),
         },
         CertificateTrouble = voter.Certificates.Trouble,
         LastTurnMs = BootClock.NowMs,

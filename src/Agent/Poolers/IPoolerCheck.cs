@@ -11,7 +11,11 @@ public interface IPoolerCheck
 /// <param name="Name">Its address.</param>
 /// <param name="State">What a switchover would do with it.</param>
 /// <param name="Reason">Why it is not ready; empty when it is.</param>
-public sealed record PoolerCheck(string Name, PoolerState State, string Reason);
+public sealed record PoolerCheck(string Name, PoolerState State, string Reason)
+{
+    /// <summary>Whether the pooler accepted the connection, but did not answer in time.</summary>
+    public bool IsTimeout { get; init; }
+}
 
 /// <summary>What a switchover would do with a pooler.</summary>
 public enum PoolerState

@@ -164,11 +164,14 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
                 $"cannot connect to {address}: {ErrorText.Of(failure)}");
         List<KeyValuePair<string, string>> conninfo = Conninfo.Pairs(address, user, Console, null, int.MaxValue);
         conninfo.Add(new("connect_timeout", $"{QueryTimeout.LoginSeconds}"));
-        ToolResult result = await Psql.RunAsync(psql,
+        string[] arguments =
         [
             "-X", "-w", "-A", "-F", "\t", "-P", "footer=off", "-v", $"ON_ERROR_STOP={(stopsAtError ? 1 : 0)}", "-d", Conninfo.Format(conninfo),
             .. orders.SelectMany(static order => new[] { "-c", order }),
-        ], user.Password, limit, cancellation);
+        ];
+        ToolResult result = await Psql.RunAsync(psql, [.. arguments], user.Password, limit, cancellation);
+        if (result.Exit?.Code == LostConnection && user.SecondPassword is { } second)
+            result = await Psql.RunAsync(psql, [.. arguments], second, limit, cancellation);
         if (result.IsSuccess) return new(PgBouncerOutcome.Done, result.Output);
         return new(
             result.Exit is null

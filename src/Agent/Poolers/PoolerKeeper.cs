@@ -22,9 +22,24 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     private readonly Lock gate = new();
     private readonly HashSet<(long, string)> resuming = [], told = [];
     private volatile PoolerWork work = PoolerWork.None;
+    private (NodeConfiguration? Node, ImmutableArray<ProxyHost> Proxies, PoolerSettings? Settings) merged;
     private long preparing;
     private PauseOrder? pausing;
     private Task<PoolerCheck[]>? checking;
+
+    /// <summary>The poolers of the node's file and of <c>proxy setup</c>. The object stays the same until they change.</summary>
+    public PoolerSettings? Settings
+    {
+        get
+        {
+            (NodeConfiguration node, ImmutableArray<ProxyHost> proxies) = (configuration.Current, cluster.Current.State.Proxies ?? []);
+            lock (gate)
+            {
+                if (!ReferenceEquals(merged.Node, node) || merged.Proxies != proxies) merged = (node, proxies, ManagedPoolers.Of(node, proxies));
+                return merged.Settings;
+            }
+        }
+    }
 
     /// <summary>What was done.</summary>
     public PoolerWork Work => work;
@@ -32,7 +47,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     /// <summary>Writes a checkpoint, so that the stop is short, and asks the poolers, all of it while clients are served.</summary>
     public void Prepare(long requestIndex)
     {
-        if (preparing == requestIndex || configuration.Current.Pooler is not { } settings) return;
+        if (preparing == requestIndex || Settings is not { } settings) return;
         preparing = requestIndex;
         _ = instance.Jobs.Run("the preparation of the poolers", async () =>
         {
@@ -46,7 +61,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     /// <summary>Logs in to every pooler as <see cref="Prepare"/> does. Concurrent callers share one round, so that requests cannot pile up processes.</summary>
     public Task<PoolerCheck[]> CheckAsync()
     {
-        if (configuration.Current.Pooler is not { } settings || cluster.Current.State.IsStandbyCluster) return Task.FromResult<PoolerCheck[]>([]);
+        if (Settings is not { } settings || cluster.Current.State.IsStandbyCluster) return Task.FromResult<PoolerCheck[]>([]);
         lock (gate)
         {
             return checking is { IsCompleted: false } ? checking : checking = BackgroundJobs.OffloadAsync(
@@ -57,7 +72,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     /// <summary>Has clients wait. When not all of them can, those that do go on at once.</summary>
     public void Pause(ClientHold hold)
     {
-        if (pausing?.Hold == hold.Index || configuration.Current.Pooler is not { } settings) return;
+        if (pausing?.Hold == hold.Index || Settings is not { } settings) return;
         pausing?.Limit.Dispose();
         var limit = CancellationTokenSource.CreateLinkedTokenSource(ending);
         pausing = new(hold.Index, limit, instance.Jobs.Run("the pause of the poolers", () => PauseAsync(settings, hold, limit.Token)));
@@ -66,7 +81,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     /// <summary>Lets the clients of some poolers go on.</summary>
     public void Resume(ClientHold hold, ImmutableArray<string> poolers)
     {
-        if (configuration.Current.Pooler is not { } settings) return;
+        if (Settings is not { } settings) return;
         // What was ordered before must not come after it.
         if (pausing?.Hold == hold.Index) _ = pausing.Limit.CancelAsync();
         Task before = pausing?.Done ?? Task.CompletedTask;
@@ -99,7 +114,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         PostgresAddress[] hosts = [.. settings.Hosts.Where(host => hold.Poolers.Contains(host.ToString()))];
         string[] problems = await Task.WhenAll(hosts.Select(async host =>
         {
-            PgBouncerAnswer answer = await OfAsync(() => At(settings, host).PauseAsync(settings.Databases, settings.PauseTimeout, limit));
+            PgBouncerAnswer answer = await OfAsync(() => At(settings, host).PauseAsync(settings.DatabasesOf(host), settings.PauseTimeout, limit));
             return answer.Outcome switch
             {
                 PgBouncerOutcome.Done => "",
@@ -119,7 +134,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         try
         {
             await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await routes.LeadAsync(hold, settings.ResumeTimeout, ending);
+            if (!await routes.HoldsConnectionsAsync(host, ending)) await routes.LeadAsync(hold, settings.ResumeTimeout, ending);
             // A newer switchover may have begun: its clients wait for other reasons.
             if (cluster.Current.State.HeldClients?.Index == hold.Index && !await LetGoAsync(settings, hold, host)) await Task.Delay(RetryPause, ending);
         }
@@ -138,7 +153,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     private async Task<bool> LetGoAsync(PoolerSettings settings, ClientHold hold, PostgresAddress host)
     {
         bool IsObsolete() => cluster.Current.State.HeldClients is { } newer && newer.Index != hold.Index;
-        PgBouncerAnswer answer = await OfAsync(() => At(settings, host).ResumeAsync(settings.Databases, ending, IsObsolete));
+        PgBouncerAnswer answer = await OfAsync(() => At(settings, host).ResumeAsync(settings.DatabasesOf(host), ending, IsObsolete));
         // Who ended and is started again knows nothing of an order.
         bool areFree = answer.Outcome is PgBouncerOutcome.Done or PgBouncerOutcome.Absent;
         if (areFree) Change(known => known.After(hold, host.ToString()));
@@ -163,18 +178,19 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         {
             case PgBouncerOutcome.Done:
                 return new(new(host.ToString(), PoolerState.Ready, ""),
-                    [.. databases.Where(one => settings.Databases.IsEmpty || settings.Databases.Contains(one.Name)).Select(one => RouteWatch.From(host, one))
-                        .OfType<PostgresAddress>()]);
+                    [.. databases.Where(one => settings.DatabasesOf(host).IsEmpty || settings.DatabasesOf(host).Contains(one.Name))
+                        .Select(one => RouteWatch.From(host, one)).OfType<PostgresAddress>()]);
             case PgBouncerOutcome.Absent or PgBouncerOutcome.Unreachable:
                 // Nobody is served there whom a switchover could disturb, or nobody can help them.
                 return new(new(host.ToString(), PoolerState.Unreachable, answer.Text), []);
             default:
                 return new(new(host.ToString(), PoolerState.Refused, $"the pooler {host} rejects admin commands from user "
-                    + $"{settings.User.Username}: {answer.Text}"), []);
+                    + $"{settings.UserOf(host).Username}: {answer.Text}")
+                { IsTimeout = answer.Outcome == PgBouncerOutcome.Unfinished }, []);
         }
     }
 
-    private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.User, instance.Settings.Binary("psql"));
+    private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.UserOf(host), instance.Settings.Binary("psql"));
 
     /// <summary>Whatever an order ends in is an answer: one that nobody hears of would be waited for for ever.</summary>
     private static async Task<PgBouncerAnswer> OfAsync(Func<Task<PgBouncerAnswer>> order)

@@ -5,6 +5,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.State;
 
@@ -48,6 +49,22 @@ internal sealed class RouteWatch(ReplicatedCluster cluster)
     /// </summary>
     public Task LeadAsync(ClientHold hold, TimeSpan limit, CancellationToken cancellation) =>
         Task.WhenAll(hold.Routes.Select(route => LeadAsync(route, () => IsDue(cluster.Current.State, hold), limit, cancellation)));
+
+    /// <summary>
+    /// Whether the HAProxy behind a pooler from <c>proxy setup</c> has noticed that the former primary is gone, and holds new
+    /// connections. Without that answer, this briefly waits for the promotion.
+    /// </summary>
+    public async Task<bool> HoldsConnectionsAsync(PostgresAddress pooler, CancellationToken cancellation)
+    {
+        if (ProxyRules.OfPooler(cluster.Current.State, pooler.ToString()) is not { } proxy) return false;
+
+        Task promoted = cluster.WaitForAsync(
+            static state => state.HeldClients is null || ClientWatch.IsOver(state), TimeSpan.FromMilliseconds(BlindMs), cancellation);
+        var asking = ProxyStatus.ReadAsync(new(proxy.Address, proxy.StatusPort), cancellation);
+        if (await Task.WhenAny(asking, promoted) == asking && (await asking).Status is { HasPrimary: false }) return true;
+        await promoted;
+        return false;
+    }
 
     private static bool IsDue(ClusterState state, ClientHold hold) => state.HeldClients?.Index == hold.Index && ClientWatch.IsOver(state);
 

@@ -26,7 +26,7 @@ internal static class AgentRehearsal
         if (source.StartsWith("/dev/fd/", StringComparison.Ordinal) || source.StartsWith("/proc/", StringComparison.Ordinal)
             || (File.Exists(source) && RegularFile.SizeOf(source) is null)) return null;
         // The mistake is not quoted, because problems are public and the file has secrets.
-        if (Read(store) is not { } next)
+        if (store.ReadNext() is not { } next)
             return $"{source} is missing, unreadable or invalid; correct the file, and check it with 'patroni-raft --validate-config {source}'";
         NodeConfiguration running = store.Current;
         if (ChangedIdentity(running, next) is { } identity)
@@ -34,18 +34,6 @@ internal static class AgentRehearsal
         return ChangedAccess(running, next) is { } access
             ? $"{source} has a change of {access} that is not in effect; undo the edit, or run 'patroni-raft reload CLUSTER MEMBER'"
             : null;
-    }
-
-    /// <summary>A reload whose check objects reads all sources as a start would, and changes nothing.</summary>
-    private static NodeConfiguration? Read(ConfigurationStore store)
-    {
-        NodeConfiguration? read = null;
-        store.Reload(next =>
-        {
-            read = next;
-            return [new("", "only a rehearsal", ConfigurationProblemKind.OutOfRange)];
-        });
-        return read;
     }
 
     private static string? ChangedIdentity(NodeConfiguration running, NodeConfiguration next) =>

@@ -24,7 +24,8 @@ internal static class ChecklistRehearsal
                 // The C library remembers a missing locale for the life of a process.
                 ("locales", Finding.Failed) =>
                     new(ProblemCodes.Installation, $"logins would fail on this member; {finding.Message}. Then restart the agent"),
-                ("durability", Finding.Failed) => new(ProblemCodes.Durability, finding.Message),
+                ("durability", Finding.Failed) => new(ProblemCodes.Durability,
+                    $"{finding.Message}. 'patroni-raft show-config --effective' shows where they are set"),
                 ("checksums", _) when server.DamagedDatabases is [_, ..] => new(ProblemCodes.DamagedPages,
                     $"{finding.Message}. If the pages are repaired already, run SELECT pg_stat_reset() in that database"),
                 _ => null,

@@ -12,8 +12,8 @@ namespace Patroni.Raft.Agent.Rehearsals;
 /// <param name="ending">Ends the rounds.</param>
 internal sealed class RehearsalJob(BackgroundJobs jobs, string name, string code, string nextStep, CancellationToken ending)
 {
-    /// <summary>Longer than a login and its queries may take. With the pause before the round, it is less than a minute.</summary>
-    internal const long OverdueMs = 25_000;
+    /// <summary>Longer than two slow logins take. With the pause before the round, it is less than a minute.</summary>
+    internal const long OverdueMs = 12_000;
 
     private readonly BackgroundJob<RehearsalTracker> job = jobs.Create<RehearsalTracker>(name);
     private readonly RehearsalFailure overdue = RehearsalFailure.NotChecked(code, $"{name} does not finish in time; {nextStep}");
@@ -27,11 +27,13 @@ internal sealed class RehearsalJob(BackgroundJobs jobs, string name, string code
     public ImmutableArray<RehearsalFailure> Results =>
         (job.IsRunning && jobs.NowMs - startedMs > OverdueMs) || wasOverdue ? Known.Confirmed.Add(overdue) : Known.Confirmed;
 
-    /// <summary>Starts a round if one is due. A null among its results is a check that passed.</summary>
-    public void Start(Func<CancellationToken, Task<IEnumerable<RehearsalFailure?>>> round, long? pauseMs = null)
+    /// <summary>Starts a round if one is due, and returns whether it did. A null among its results is a check that passed.</summary>
+    public bool Start(Func<CancellationToken, Task<IEnumerable<RehearsalFailure?>>> round, long? pauseMs = null)
     {
         long nowMs = jobs.NowMs;
-        if (job.Start(pauseMs ?? job.Last?.Value.PauseMs ?? RehearsalTracker.FirstPauseMs, RunAsync, ending)) startedMs = nowMs;
+        if (!job.Start(pauseMs ?? job.Last?.Value.PauseMs ?? RehearsalTracker.FirstPauseMs, RunAsync, ending)) return false;
+        startedMs = nowMs;
+        return true;
 
         async Task<RehearsalTracker> RunAsync(CancellationToken cancellation)
         {

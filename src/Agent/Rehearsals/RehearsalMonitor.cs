@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
@@ -20,9 +21,11 @@ namespace Patroni.Raft.Agent.Rehearsals;
 /// </summary>
 /// <param name="instance">The instance.</param>
 /// <param name="configuration">The configuration of the agent.</param>
+/// <param name="poolers">Logs in to the poolers.</param>
 /// <param name="rewriteFiles">Has the configuration files written again. Called from any thread.</param>
 /// <param name="ending">Ends the rehearsals.</param>
-internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStore configuration, Action rewriteFiles, CancellationToken ending)
+internal sealed class RehearsalMonitor(
+    LocalInstance instance, ConfigurationStore configuration, PoolerKeeper poolers, Action rewriteFiles, CancellationToken ending)
 {
     private const long UrgentPauseMs = 1_000;
     private const int RepairLooks = 20, RepairPauseMs = 250;
@@ -36,10 +39,17 @@ internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStor
         "check the mounts of the configuration file, the Raft directory and the data", ending);
     private readonly RehearsalJob units = new(instance.Jobs, "the rehearsal of the systemd units", ProblemCodes.OtherUnit,
         "check whether systemctl answers", ending);
+    private readonly RehearsalJob proxies = new(instance.Jobs, "the rehearsal of the proxies", ProblemCodes.PoolerLogin,
+        "check the network, and the load of the proxy hosts", ending);
     private readonly StartRehearsal start = new();
     private readonly ExtensionSurvey extensions = new();
     private readonly UnitRehearsal systemd = new();
     private volatile bool upstreamAccepts;
+    private volatile string? digests;
+    private string[] knownDigests = [];
+    private ImmutableArray<ProxyHost>? knownProxies;
+    private (string? Tags, string? Digests, string Result) tagged = (null, null, "");
+    private int loginRounds;
     private bool lackedOwnFile;
     private Postmaster? postmaster;
     private DateTimeOffset answeredStart;
@@ -64,15 +74,25 @@ internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStor
             // The cause of a broken primary may have hit its standbys too, and that must be known before one is promoted.
             bool isUrgent = !LoginsFail && (isBroken || probe.Answer == PortAnswer.Failed
                 || (state.Leader is { } leader && state.Members.TryGetValue(leader, out Member? leading) && RehearsalRules.LoginsFail(leading.Report)));
-            if (isUrgent || IsWanted(state, server))
-                server.Start(cancellation => RehearseServerAsync(settings, state, upstream, cancellation), isUrgent ? UrgentPauseMs : null);
+            // A change that another member has found may have reached this member too, and is then no difference.
+            string[] reported = [.. state.Members.Values.Select(static one => MemberTags.Of(one.Report).Digests).OfType<string>()];
+            bool mayBeStale = digests is { } own && reported.Any(other => other != own && !knownDigests.Contains(other));
+            if ((isUrgent || IsWanted(state, server))
+                && server.Start(stop => RehearseServerAsync(settings, state, upstream, stop), isUrgent || mayBeStale ? UrgentPauseMs : null))
+                knownDigests = reported;
         }
         bool mayStart = !isBusy && seen.Status is not null;
         Continue(logins, cancellation => RehearseLoginsAsync(settings, state, cancellation));
         Continue(files, cancellation => RehearseFilesAsync(settings, state, cancellation));
         Continue(units, cancellation => systemd.RunAsync(settings, cancellation));
+        if (state.Proxies != knownProxies) proxies.Reset();
+        knownProxies = state.Proxies;
+        Continue(proxies, cancellation => ProxyRehearsal.RunAsync(poolers, configuration.Current, state, cancellation));
         ImmutableArray<RehearsalFailure> results =
-            [.. server.Results, .. logins.Results, .. LookAtRepository(settings, state, mayStart), .. files.Results, .. units.Results];
+        [
+            .. server.Results, .. logins.Results, .. LookAtRepository(settings, state, mayStart), .. files.Results,
+            .. units.Results, .. proxies.Results,
+        ];
         return results.IsEmpty ? RehearsalObservation.None
             : RehearsalObservation.Of(results) with { NeedsRestart = LoginsFail && !wasRestartInVain, UpstreamAccepts = upstreamAccepts };
 
@@ -84,6 +104,14 @@ internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStor
         }
     }
 
+    /// <summary>Adds <see cref="MemberTags.Digests"/> to the member's tags. Both rarely change, so the result is kept.</summary>
+    public string WithDigests(string tags)
+    {
+        string? own = digests;
+        if ((tagged.Tags, tagged.Digests) != (tags, own)) tagged = (tags, own, MemberTags.WithDigests(tags, own));
+        return tagged.Result;
+    }
+
     private static bool IsBrokenLogin(RehearsalFailure? result) => result is { Code: ProblemCodes.LoginsFail, IsDefinite: true };
 
     /// <summary>Elections and operations change roles, versions and data. A failure is still tried again, because they may wait for its end.</summary>
@@ -92,15 +120,16 @@ internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStor
 
     private static PostgresAddress AddressOf(Member member) => new(member.Report.Host, member.Report.Port);
 
-    private static async Task<IEnumerable<RehearsalFailure?>> RehearseLoginsAsync(
+    private async Task<IEnumerable<RehearsalFailure?>> RehearseLoginsAsync(
         PostgresSettings settings, ClusterState state, CancellationToken cancellation)
     {
-        List<Task<RehearsalFailure?>> attempts = [];
-        foreach (Member target in TargetsOf(settings, state))
+        Member[] targets = [.. TargetsOf(settings, state)];
+        List<Task<RehearsalFailure?>> attempts =
+            [.. targets.Select(target => LoginRehearsal.OfReplicationAsync(target.Name, AddressOf(target), settings, cancellation))];
+        // The members of a standby cluster rewind from the remote primary.
+        if (settings.UsePgRewind && !state.IsStandbyCluster)
         {
-            attempts.Add(LoginRehearsal.OfReplicationAsync(target.Name, AddressOf(target), settings, cancellation));
-            // The members of a standby cluster rewind from the remote primary.
-            if (settings.UsePgRewind && !state.IsStandbyCluster)
+            foreach (Member target in logins.Known.Latest.IsEmpty ? RehearsalRules.RewindTargets(targets, loginRounds++) : targets)
                 attempts.Add(LoginRehearsal.OfRewindAsync(target.Name, AddressOf(target), settings, cancellation));
         }
         return await Task.WhenAll(attempts);
@@ -115,7 +144,7 @@ internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStor
         if (instance.Controller.Current is var running && running != postmaster)
         {
             wasRestartInVain |= LoginsFail;
-            postmaster = running;
+            (postmaster, digests) = (running, null);
             server.Reset();
         }
         if (seen.Status is { } status && status.PostmasterStartTime != answeredStart)
@@ -135,9 +164,15 @@ internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStor
 
         await RepairOwnFilesAsync(settings, cancellation);
         found.AddRange(await start.RunAsync(settings, login.Facts, cancellation));
-        if (!state.IsNonVoter(settings.Name)) found.AddRange(OverrideRehearsal.Run(settings, isSynchronous));
+        if (!state.IsNonVoter(settings.Name))
+        {
+            found.AddRange(OverrideRehearsal.Run(settings, isSynchronous));
+            if (login.Facts is not null && !state.IsStandbyCluster) found.Add(OverrideRehearsal.OfArchiveMode(settings, login.Facts));
+        }
+        digests = login.Facts is not null && state.FeatureLevel >= RehearsalRules.Level ? FailoverDigest.Of(settings, login.Facts) : null;
         if (login.Facts is { } facts)
             found.AddRange(ChecklistRehearsal.Run(settings, facts.ToInventory(await extensions.ContinueAsync(settings, facts, cancellation))));
+        found.Add(extensions.BrokenDatabase);
         return found;
     }
 

@@ -13,17 +13,18 @@ namespace Patroni.Raft.Agent.Rehearsals;
 /// </summary>
 internal sealed class UnitRehearsal
 {
-    private const long HealthyMs = 3_600_000, FailingMs = 50_000;
+    private const long HealthyMs = 3_600_000, FailingMs = 40_000;
     private static readonly string[] Watched = ["/run/systemd/generator", "/etc/systemd/system", "/etc/systemd/system/multi-user.target.wants"];
     private (DateTime[] Stamps, long DueMs, RehearsalFailure[] Found) known = ([], 0, []);
 
-    public async Task<IEnumerable<RehearsalFailure?>> RunAsync(PostgresSettings settings, CancellationToken cancellation)
+    /// <summary>The settings are null on a witness.</summary>
+    public async Task<IEnumerable<RehearsalFailure?>> RunAsync(PostgresSettings? settings, CancellationToken cancellation)
     {
         if (!Directory.Exists("/run/systemd/system")) return [];
         DateTime[] stamps = Array.ConvertAll(Watched, Directory.GetLastWriteTimeUtc);
         if (stamps.SequenceEqual(known.Stamps) && BootClock.NowMs < known.DueMs) return known.Found;
         RehearsalFailure[] found = [.. Judge(await AgentUnit.FindAsync(cancellation),
-            await ServerUnit.FindAsync(settings.DataDir, settings.EffectiveConfigDir, cancellation))];
+            settings is null ? [] : await ServerUnit.FindAsync(settings.DataDir, settings.EffectiveConfigDir, cancellation))];
         known = (stamps, BootClock.NowMs + (found.Length == 0 ? HealthyMs : FailingMs), found);
         return found;
     }

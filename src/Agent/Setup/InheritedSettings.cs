@@ -8,7 +8,7 @@ public static class InheritedSettings
 {
     private static readonly string[] OfOneNode =
     [
-        "name", "site", "tags", "restapi.listen", "restapi.connect_address",
+        "name", "site", "tags", "restapi.listen", "restapi.listen_localhost", "restapi.connect_address",
         "raft.self_addr", "raft.bind_addr", "raft.partner_addrs", "raft.data_dir", "raft.join", "raft.join_policy", "raft.voter", "raft.witness",
         "postgresql.listen", "postgresql.connect_address", "postgresql.proxy_address", "postgresql.data_dir", "postgresql.config_dir",
         "postgresql.config_base_name", "postgresql.state_dir", "postgresql.bin_dir", "postgresql.pgpass",

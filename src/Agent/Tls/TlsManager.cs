@@ -8,6 +8,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Values;
@@ -30,6 +31,7 @@ public sealed partial class TlsManager(
     private readonly Lock publishing = new();
     private readonly ServedCertificateMonitor served = new();
     private volatile Installed? installed;
+    private volatile string[]? proxyNames;
     private volatile string failure = "";
     private string? certificateOfPostgres;
     private bool isJoining, mustFetch, lacksRequirement;
@@ -114,6 +116,12 @@ public sealed partial class TlsManager(
 
     private void ReadMembers()
     {
+        if (cluster.Current is { IsCurrent: true, State: var state } && proxyNames?.SequenceEqual(ProxyRules.Names(state)) != true)
+        {
+            proxyNames = [.. ProxyRules.Names(state)];
+            wake.Release();
+        }
+
         bool lacked = lacksRequirement;
         lacksRequirement = TlsRequirement.IsMissingIn(installed?.State, cluster.Current.State);
         if (lacksRequirement && !lacked) wake.Release();
@@ -201,9 +209,17 @@ public sealed partial class TlsManager(
         }
     }
 
+    /// <summary>Until the node has read the Raft log, it keeps the names that it has, because they may be those of proxies.</summary>
+    private CertificateOrder Order()
+    {
+        CertificateOrder own = TlsSettings.OrderOf(configuration.Current);
+        return configuration.Current.IsWitness ? own
+            : own with { Names = [.. own.Names.Union(proxyNames ?? installed?.Facts.Names ?? [])] };
+    }
+
     private async Task RenewAsync(TlsState state)
     {
-        (CertificateOrder order, DateTimeOffset now) = (TlsSettings.OrderOf(configuration.Current), DateTimeOffset.UtcNow);
+        (CertificateOrder order, DateTimeOffset now) = (Order(), DateTimeOffset.UtcNow);
         CertificateFacts authority = (state == installed?.State ? installed.Authority : CertificateIssuer.Read(state.Signer.Certificate, null))
             ?? throw new IOException("the CA is damaged");
         if (!RenewalRules.IsDue(installed?.Facts, order, authority, now)) Install(state, installed!.Pem);
@@ -234,6 +250,8 @@ public sealed partial class TlsManager(
     {
         if (configuration.Current.IsWitness) state = state.WithoutKeys();
         Installed next = state == State && pem == installed!.Pem ? installed : Installed.Of(state, pem) ?? throw new IOException("the CA is damaged");
+        // PostgreSQL may have loaded a file that another program has put there.
+        if (DurableFile.TryRead(files.CertificateFile) != pem) certificateOfPostgres = null;
         files.Write(state, pem);
         // PostgreSQL may have refused the key at its last reload.
         if (files.RestrictKeys()) certificateOfPostgres = null;

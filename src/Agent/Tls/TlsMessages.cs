@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Agent.Tls;
@@ -23,9 +24,11 @@ public sealed record TlsRequest(
 /// <param name="VirtualAddress">The endpoint, or else the first virtual IP.</param>
 /// <param name="IsRequired">Whether the node requires TLS, also if it has lost its state.</param>
 /// <param name="Configuration">The dynamic configuration as JSON, on request. It can contain secrets.</param>
+/// <param name="Proxies">The hosts from <c>proxy setup</c>.</param>
 public sealed record TlsReply(
     IReadOnlyList<TlsMember> Members, TlsState? State = null, string? Certificate = null, string? Refusal = null, string? Pending = null,
-    bool HasOwnCertificate = false, string? VirtualAddress = null, bool IsRequired = false, string? Configuration = null);
+    bool HasOwnCertificate = false, string? VirtualAddress = null, bool IsRequired = false, string? Configuration = null,
+    IReadOnlyList<ProxyHost>? Proxies = null);
 
 /// <summary>A node, with the address of its PostgreSQL if that is known.</summary>
 public sealed record TlsMember(string Name, string ApiUrl, bool IsWitness, string? Host = null, int? Port = null);

@@ -32,7 +32,11 @@ public sealed record AgentStatus(
     ModeInfo? Fence = null,
     SyncProgressInfo? Sync = null,
     VipInfo? Vip = null,
-    FailsafePromiseInfo? FailsafePromise = null);
+    FailsafePromiseInfo? FailsafePromise = null,
+    [Doc("The client connections of PostgreSQL.")] int? Connections = null,
+    int? MaxConnections = null,
+    [Doc("The free space for the data or for the WAL, whichever is less.")] long? FreeBytes = null,
+    [Doc("host:port for applications: a proxy, the endpoint or the virtual IP.")] string? ClientAddress = null);
 
 /// <summary>The effective timings in seconds. <c>fitted</c> explains a difference from the configured values.</summary>
 public sealed record TimingsInfo(

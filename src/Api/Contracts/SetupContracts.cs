@@ -31,10 +31,12 @@ public sealed record EnrollmentResponse([Doc("The encrypted response, in Base64.
 /// <param name="Inspection">The inspection to run. Null asks for the settings.</param>
 /// <param name="Name">The name of the new node.</param>
 /// <param name="Witness">Whether the new node is a witness.</param>
-public sealed record Enrollment(string Secret, string Claim, InspectionRequest? Inspection = null, string Name = "", bool Witness = false);
+/// <param name="Proxy">The request of <c>proxy setup</c>, which gets no secret of the cluster.</param>
+public sealed record Enrollment(
+    string Secret, string Claim, InspectionRequest? Inspection = null, string Name = "", bool Witness = false, ProxyRequest? Proxy = null);
 
 /// <summary>The answer to an <see cref="Enrollment"/>.</summary>
-public sealed record EnrollmentResult(InspectionResponse? Inspection = null, SettingMap? Settings = null);
+public sealed record EnrollmentResult(InspectionResponse? Inspection = null, SettingMap? Settings = null, ProxyReply? Proxy = null);
 
 /// <summary><c>POST /raft/inspection</c>.</summary>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]

@@ -27,7 +27,7 @@ internal sealed class BackupMetrics(IMetricFactory make)
         windowStart.Set(window?.Start.ToUnixTimeSeconds() ?? 0);
         windowEnd.Set(window?.End.ToUnixTimeSeconds() ?? 0);
         foreach (string[] labels in stored.GetAllLabelValues().ToArray()) stored.RemoveLabelled(labels);
-        foreach (StoredBackup one in monitor?.Status?.Survey.Contents.Backups ?? []) stored.WithLabels(one.Label).Set(one.StoredBytes);
+        foreach (StoredBackup one in monitor?.Status?.Survey.Present ?? []) stored.WithLabels(one.Label).Set(one.StoredBytes);
         waiting.Set(monitor?.WaitingMs / 1000 ?? 0);
         BackupRun? restore = state.Backups?.LastVerified;
         backup.Set(state.Backups?.LastBackup?.ChangedUnixMs / 1000 ?? 0);

@@ -121,7 +121,7 @@ internal static class BackupEndpoints
 
     private static RepositoryInfo Describe(RepositoryStatus status) => new(status.ReadAt.ToUnixTimeMilliseconds(),
         [
-            .. status.Survey.Contents.Backups.Select(backup => new StoredBackupInfo(
+            .. status.Survey.Present.Select(backup => new StoredBackupInfo(
                 backup.Label, backup.IsFull ? "full" : "diff", backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value,
                 backup.Bytes, backup.StoredBytes, status.Survey.Own.Contains(backup), backup.HasPageErrors)),
         ],

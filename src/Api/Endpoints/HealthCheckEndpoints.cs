@@ -23,9 +23,30 @@ internal static class HealthCheckEndpoints
 
     public static Task Answer(HttpContext context, ApiContext api, HealthCheck check)
     {
-        StatusView view = api.View;
         HealthQuery query = HealthQuery.Parse(context.Request.QueryString.Value);
-        int status = HealthRules.Passes(check, view, api.Node.NowMs, query) ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        return query.WaitWhile == 0 ? Answer(context, api, check, query) : AnswerOnChangeAsync(context, api, check, query);
+    }
+
+    /// <summary>A load balancer learns of a change at once, although it sends only one request in a second.</summary>
+    private static async Task AnswerOnChangeAsync(HttpContext context, ApiContext api, HealthCheck check, HealthQuery query)
+    {
+        Task limit = Task.Delay(TimeSpan.FromSeconds(1), api.Stopping);
+        while (!limit.IsCompleted)
+        {
+            Task next = api.Node.NextSnapshotAsync();
+            if (StatusOf(check, api.View, api, query) != query.WaitWhile) break;
+            await Task.WhenAny(next, limit);
+        }
+        await Answer(context, api, check, query);
+    }
+
+    private static int StatusOf(HealthCheck check, StatusView view, ApiContext api, HealthQuery query) =>
+        HealthRules.Passes(check, view, api.Node.NowMs, query) ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+
+    private static Task Answer(HttpContext context, ApiContext api, HealthCheck check, HealthQuery query)
+    {
+        StatusView view = api.View;
+        int status = StatusOf(check, view, api, query);
         bool withDocument = HttpMethods.IsGet(context.Request.Method) && HasDocument(check);
         return withDocument ? Reply.Json(context, status, view.Status) : Reply.Status(context, status);
     }

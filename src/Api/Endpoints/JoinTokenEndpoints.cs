@@ -52,6 +52,11 @@ internal static class JoinTokenEndpoints
             await Reply.Text(context, 403, OtherCluster);
             return;
         }
+        if (enrollment.Proxy is not null)
+        {
+            await new ProxyEnrollment(context, api, channel, enrollment).AnswerAsync();
+            return;
+        }
         if (await WhyRefusedAsync(context, api, enrollment) is { } refusal)
         {
             await Reply.Text(context, 403, refusal);
@@ -64,9 +69,11 @@ internal static class JoinTokenEndpoints
     }
 
     /// <summary>Checks the token. A request for the settings also spends a use.</summary>
-    private static async Task<string?> WhyRefusedAsync(HttpContext context, ApiContext api, Enrollment enrollment)
+    internal static async Task<string?> WhyRefusedAsync(HttpContext context, ApiContext api, Enrollment enrollment)
     {
         (string hash, string claim) = (JoinToken.Hash(enrollment.Secret), JoinToken.Hash(enrollment.Claim));
+        // The claim of a proxy is its address. No join can present that claim, so a spent token never yields the cluster's secrets.
+        if (enrollment.Proxy is { } proxy) claim = $"proxy {proxy.Address}";
         ClusterState state = await api.ReadAsync(context.RequestAborted);
         if (JoinTokenRules.WhyRefused(state, hash, claim, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds()) is { } refusal)
             return refusal.Why.Sentence;

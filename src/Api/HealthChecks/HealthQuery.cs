@@ -11,6 +11,9 @@ internal struct HealthQuery
     public string? ReplicationState { get; private set; }
     /// <summary><c>mode=write</c>: lag of received rather than of replayed WAL.</summary>
     public bool ModeWrite { get; private set; }
+    /// <summary><c>wait_while</c>: the status that the client has already; 0 when absent.</summary>
+    public int WaitWhile { get; private set; }
+
     /// <summary>Wanted tags; null when none.</summary>
     public List<KeyValuePair<string, string>>? Tags { get; private set; }
 
@@ -38,6 +41,10 @@ internal struct HealthQuery
             {
                 sawMode = true;
                 query.ModeWrite = value.SequenceEqual("write");
+            }
+            else if (name.SequenceEqual("wait_while") && int.TryParse(value, out int status))
+            {
+                query.WaitWhile = status;
             }
             else if (name.StartsWith("tag_"))
             {

@@ -40,6 +40,9 @@ public sealed record ApiOptions
     public bool TrustsLoopback { get; init; }
     /// <summary><c>restapi.request_queue_size</c>: connections that wait to be accepted at most; null for the usual number.</summary>
     public int? RequestQueueSize { get; init; }
+
+    /// <summary><c>restapi.listen_localhost</c>.</summary>
+    public bool ListensOnLocalhost { get; init; }
     /// <summary>How many connections are held at once.</summary>
     public ConnectionLimits Connections { get; init; } = ConnectionLimits.For(long.MaxValue);
     /// <summary>How long a request may wait for the replicated log.</summary>

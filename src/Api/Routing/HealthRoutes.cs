@@ -10,6 +10,8 @@ internal static class HealthRoutes
     private static readonly RouteParameter Lag = new("query", "lag", "Maximum replication lag, for example 1048576, 16kB, 10MB or 1GB.");
     private static readonly RouteParameter State = new("query", "replication_state", "Required replication state: streaming or in archive recovery.");
     private static readonly RouteParameter Tag = new("query", "tag_NAME", "Required value of the tag NAME.");
+    private static readonly RouteParameter WaitWhile =
+        new("query", "wait_while", "200 or 503: delay the answer for up to 1 s while it would have this status.");
     private static readonly RouteParameter Mode = new("query", "mode", "apply (default) or write: lag of replayed or of received WAL.");
 
     public static IEnumerable<ApiRoute> All => HealthPaths.All.Select(static path => Route(path.Key, path.Value));
@@ -28,7 +30,8 @@ internal static class HealthRoutes
 
     private static RouteParameter[] Parameters(HealthCheck check) => check switch
     {
-        HealthCheck.Primary or HealthCheck.Leader or HealthCheck.StandbyLeader or HealthCheck.Liveness => [],
+        HealthCheck.Primary => [WaitWhile],
+        HealthCheck.Leader or HealthCheck.StandbyLeader or HealthCheck.Liveness => [],
         HealthCheck.Health => [Tag],
         HealthCheck.Readiness => [Lag, Mode],
         _ => [Lag, State, Tag],

@@ -308,9 +308,11 @@ internal static class RouteTable
             .Takes(new RouteParameter("path", "fingerprint", "The fingerprint from the token."))
             .Returns<GroupKeyResponse>("The key.").Returns(404, "The cluster has no such key."),
         Route("POST", "/raft/enrollment", Open, JoinTokenEndpoints.Enroll)
-            .About("An encrypted request that contains a join token. Used by patroni-raft join.")
+            .About("An encrypted request that contains a join token. Used by patroni-raft join and proxy.")
             .Takes<EnrollmentRequest>()
-            .Returns<EnrollmentResponse>("The encrypted response.").Returns(403, "The token is unknown, expired or used up.").Returns(Invalid, NoQuorum),
+            .Returns<EnrollmentResponse>("The encrypted response.")
+            .Returns(404, "The proxy is unknown.").Returns(409, "The proxy cannot be registered.")
+            .Returns(403, "The token is unknown, expired or used up.").Returns(Invalid, NoQuorum),
         Route("POST", "/raft/transfer", RaftGroup, RaftEndpoints.Transfer)
             .About("Change the Raft leader. The primary does not change.")
             .Takes<TransferRequest>()

@@ -94,7 +94,8 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
                 .Aggregate(map, static (rest, key) => rest.Without(key)).With(chosen.Key, Generation.ConfigurationTemplate.Text(chosen.Value)));
         dynamic = dynamic.With("postgresql", dynamic.Section("postgresql").With("parameters", parameters));
         if (MemoryCheck.WhyTooSmall(DynamicConfiguration.ReadAccepted(SettingJson.Write(dynamic)).Postgresql.Parameters,
-            DurableFile.TryRead("/proc/meminfo") ?? "") is { } shortage) throw new CliException($"Nothing was restored: {shortage}.");
+            DurableFile.TryRead("/proc/meminfo") ?? "") is { } shortage)
+            throw new CliException($"Nothing was restored: {shortage.Cause}. Repeat the command with --pg {shortage.Remedy}.");
         // The old rules can name the addresses of the lost machines, so the agents' roles get rules of their own.
         if (old.Find("postgresql.pg_hba") is SettingList rules && SettingJson.Write(rules) != SettingJson.Write(bootstrap.Find("dcs.postgresql.pg_hba")!))
         {

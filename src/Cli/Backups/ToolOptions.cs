@@ -21,6 +21,10 @@ internal sealed partial class ToolOptions
     private readonly SortedDictionary<string, SortedDictionary<string, string>> sections =
         new(StringComparer.Ordinal) { [""] = new(StringComparer.Ordinal) };
 
+    private readonly Dictionary<(string Command, string Name), Origin> origins = [];
+
+    private enum Origin { Global, Stanza, CommandLine }
+
     /// <summary>The file's options for the local server. The agent has its own values.</summary>
     public List<string> Skipped { get; } = [];
 
@@ -28,10 +32,10 @@ internal sealed partial class ToolOptions
 
     public string? Get(string name) => Global.GetValueOrDefault(name);
 
-    /// <summary>Adds the trimmed lines of a file. The section of a stanza counts as the global section.</summary>
+    /// <summary>Adds the trimmed lines of a file. The section of a stanza wins over the global section.</summary>
     public void AddFile(IEnumerable<string> lines)
     {
-        (string command, string? stanza) = ("", null);
+        (string command, string? stanza, Origin origin) = ("", null, Origin.Global);
         foreach ((int index, string line) in lines.Index())
         {
             string source = $"Line {index + 1} of --options-file";
@@ -42,26 +46,39 @@ internal sealed partial class ToolOptions
                 if (command.Length > 0 && !Commands.Contains(command))
                     throw new CliException($"{source}: pgBackRest has no command {command}. Correct the section's name.", 2);
                 string owner = heading["stanza"].Value;
-                if (!owner.Equals("global", StringComparison.OrdinalIgnoreCase) && (stanza ??= owner) != owner)
+                origin = owner.Equals("global", StringComparison.OrdinalIgnoreCase) ? Origin.Global : Origin.Stanza;
+                if (origin == Origin.Stanza && (stanza ??= owner) != owner)
                     throw new CliException($"{source} begins a second stanza. Keep only the stanza of this cluster.", 2);
             }
             else if (LocalServer().Match(line) is { Success: true, Value: var name }) Skipped.Add(name);
-            else Add(WithoutDecoration(line), source, command);
+            else Add(WithoutDecoration(line), source, command, origin);
         }
     }
 
     /// <summary>Adds <c>NAME=VALUE</c>, and returns the name.</summary>
-    public string Add(string line, string source, string command = "")
+    public string Add(string line, string source) => Add(line, source, "", Origin.CommandLine);
+
+    private string Add(string line, string source, string command, Origin origin)
     {
         if (line.Split('=', 2, StringSplitOptions.TrimEntries) is not [var key, [_, ..] value] || !Name().IsMatch(key) || value.Any(char.IsControl))
             throw new CliException($"{source} must have the form NAME=VALUE, such as process-max=4.", 2);
         if (Reserved().IsMatch(key))
             throw new CliException($"{source}: remove {key}. The agent uses one repository, and takes the backups on the primary.", 2);
+        if (SharedOptions.OmitsDatabases(key))
+            throw new CliException($"{source}: remove {key}. New replicas are restored with these options, and need all databases.", 2);
         if (command.Length > 0 && OfRepository().IsMatch(key))
             throw new CliException($"{source}: move {key} to the section [global], because all commands must agree on it.", 2);
         sections.TryAdd(command, new(StringComparer.Ordinal));
-        return sections[command].TryAdd(key, value) || sections[command][key] == value ? key
-            : throw new CliException($"{source}: {key} is given twice. Remove one value.", 2);
+        SortedDictionary<string, string> section = sections[command];
+        Origin known = origins.GetValueOrDefault((command, key), origin);
+        origins[(command, key)] = origin > known ? origin : known;
+        if (section.TryAdd(key, value) || section[key] == value) return key;
+
+        if (key == "exclude") section[key] += $"\n{key}={value}";
+        else if (origin == Origin.CommandLine || known == Origin.CommandLine || origin == known)
+            throw new CliException($"{source}: {key} is given twice. Remove one value.", 2);
+        else if (origin == Origin.Stanza) section[key] = value;
+        return key;
     }
 
     /// <summary>Sets the options that follow from the location. The file may repeat them.</summary>

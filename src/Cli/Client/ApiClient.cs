@@ -167,8 +167,12 @@ public sealed class ApiClient : IDisposable
     /// <summary>Reads from one node.</summary>
     /// <exception cref="HttpRequestException">The node cannot be reached.</exception>
     /// <exception cref="TimeoutException">No answer in time.</exception>
-    public Task<ApiAnswer> GetFromAsync(Uri node, string path, CancellationToken cancellation) =>
-        SendAsync(node, HttpMethod.Get, path, null, ReadTimeout, cancellation);
+    public Task<ApiAnswer> GetFromAsync(Uri node, string path, CancellationToken cancellation)
+    {
+        // Without a CA file, the handshake loads the system's CAs. That takes seconds on a busy machine, and is not the node's fault.
+        bool loadsRoots = node.Scheme == Uri.UriSchemeHttps && ctl.CaCert is null;
+        return SendAsync(node, HttpMethod.Get, path, null, loadsRoots ? HandshakeTimeout : ReadTimeout, cancellation);
+    }
 
     /// <summary>Reads from one node; <c>null</c> when it cannot be reached.</summary>
     public async Task<ApiAnswer?> TryGetAsync(Uri node, string path, CancellationToken cancellation)

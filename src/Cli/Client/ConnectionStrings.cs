@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Client;
 
@@ -21,6 +22,9 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
     /// <summary>The seconds that a statement may take before the client gives up.</summary>
     public const int StatementSeconds = 30;
 
+    /// <summary>Whether the server is PgBouncer, behind which a session keeps no state between transactions.</summary>
+    public bool IsPooled { get; init; }
+
     private string Hosts => string.Join(',', Servers);
 
     private string[] TlsOptions => Tls switch
@@ -30,7 +34,17 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
         _ => [],
     };
 
-    public static ConnectionStrings Of(TlsReply cluster) => new(
+    public static ConnectionStrings Of(TlsReply cluster) =>
+        cluster.Proxies is [var proxy, ..] ? Of(proxy, cluster.HasOwnCertificate) : OfMembers(cluster);
+
+    public static ConnectionStrings Of(ProxyHost proxy, bool hasOwnCertificate) => new(
+        [new(proxy.Endpoint, proxy.ClientPort())],
+        proxy.Authorities.IsEmpty ? ServerTrust.Unknown
+        : hasOwnCertificate && proxy.PoolerPort == 0 ? ServerTrust.Encrypted
+        : ServerTrust.Verified)
+    { IsPooled = proxy.PoolerPort != 0 };
+
+    private static ConnectionStrings OfMembers(TlsReply cluster) => new(
         [.. cluster.Members.Where(static member => member is { Host.Length: > 0, Port: not null })
             .Select(member => new HostPort(cluster.VirtualAddress ?? member.Host!, member.Port!.Value)).Distinct()],
         cluster.State is null ? ServerTrust.Unknown : cluster.HasOwnCertificate ? ServerTrust.Encrypted : ServerTrust.Verified);
@@ -39,7 +53,8 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
     public string For(string driver, long ttlMs) => driver switch
     {
         "jdbc" => $"jdbc:postgresql://{Hosts}/?"
-            + string.Join('&', ["targetServerType=primary", "connectTimeout=2", $"socketTimeout={StatementSeconds}", .. TlsOptions]),
+            + string.Join('&', ["targetServerType=primary", "connectTimeout=2", $"socketTimeout={StatementSeconds}", .. TlsOptions])
+            + (IsPooled ? "&prepareThreshold=0" : ""),
         "npgsql" => Npgsql(ttlMs),
         "node-postgres" => NodePostgres(),
         _ => Libpq(),
@@ -62,6 +77,7 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
     private string Npgsql(long ttlMs) =>
         $"Host={Hosts};Timeout=2;Command Timeout={StatementSeconds + ((ttlMs + 999) / 1000)};Cancellation Timeout=-1"
         + (Servers.Count > 1 ? ";Target Session Attributes=primary;Host Recheck Seconds=1" : "")
+        + (IsPooled ? ";No Reset On Close=true" : "")
         + Tls switch
         {
             ServerTrust.Verified => ";SSL Mode=VerifyFull;Root Certificate=ca.crt",

@@ -9,6 +9,7 @@ using Patroni.Raft.Cli.Completion;
 using Patroni.Raft.Cli.Doctor;
 using Patroni.Raft.Cli.Help;
 using Patroni.Raft.Cli.Parsing;
+using Patroni.Raft.Cli.Proxies;
 using Patroni.Raft.Cli.Restoring;
 using Patroni.Raft.Cli.Sandbox;
 using Patroni.Raft.Cli.Setup;
@@ -71,6 +72,7 @@ public static class CommandLine
         {
             NodeVerbs.AddTo(root, client, terminal);
             SetupVerbs.AddTo(root, client, terminal);
+            root.Subcommands.Add(new ProxyVerbs(client, terminal).Create());
             DoctorVerb.AddTo(root, client, terminal);
             MigrateVerb.AddTo(root, client, terminal);
             RestoreVerb.AddTo(root, client, terminal);

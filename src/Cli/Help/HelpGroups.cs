@@ -10,7 +10,7 @@ internal static class HelpGroups
     [
         ("Run and set up a node", ["init", "join", "token", "run", "witness", "migrate", "completion"]),
         ("Inspect the cluster", ["list", "topology", "watch", "explain", "events", "history", "slots", "archive", "check", "doctor", "version"]),
-        ("Connect to PostgreSQL", ["dsn", "query"]),
+        ("Connect to PostgreSQL", ["dsn", "query", "proxy"]),
         ("Change the configuration", ["show-config", "edit-config", "reload", "secrets", "tls"]),
         ("Control failover", ["switchover", "failover", "pause", "resume"]),
         ("Test failover on this machine", ["sandbox"]),

@@ -17,6 +17,7 @@ internal static class ApiSettings
         {
             Host = rest.Listen.Host,
             Port = rest.Listen.Port,
+            ListensOnLocalhost = rest.ListensOnLocalhost,
             Authentication = rest.Authentication is { } user ? new(user.Username, user.Password) : null,
             SecondAuthentication = rest.Authentication?.Second is { } second ? new(second.Username, second.Password) : null,
             Tls = rest.CertFile is { } certificate

@@ -53,6 +53,7 @@ public static class NodeHost
     {
         NodeConfiguration node = configuration.Current;
         DescriptorLimit.Raise();
+        ProcessMemory.LimitArenas();
         ThreadPool.SetMinThreads(PromptThreads, PromptThreads);
         using var trim = new Timer(static _ => ProcessMemory.Trim(), null, Settled, TrimEvery);
         // The log and the Raft log may be on the full disk of the WAL. A disk that hangs must not hold up the start.

@@ -76,7 +76,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
                 (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, abandoned, ends, cancellation));
             }
 
-            plan = ChooseBackups(survey.Contents.Backups, plan ?? throw new CliException(unplanned!));
+            plan = ChooseBackups(survey.Present, plan ?? throw new CliException(unplanned!));
             if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
         }
 

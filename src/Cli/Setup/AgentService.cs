@@ -177,7 +177,8 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
     private static async Task<int> RestartsAsync(string unit, CancellationToken cancellation) =>
         int.TryParse(await SystemctlAsync(["show", "--property=NRestarts", "--value", unit], CommandLimit, cancellation), out int count) ? count : 0;
 
-    private static async Task<string> SystemctlAsync(string[] arguments, TimeSpan limit, CancellationToken cancellation)
+    /// <exception cref="CliException">The command fails.</exception>
+    public static async Task<string> SystemctlAsync(string[] arguments, TimeSpan limit, CancellationToken cancellation)
     {
         ToolResult result = await HostProgram.RunAsync("systemctl", arguments, limit, cancellation);
         return result.IsSuccess ? result.Output : throw new CliException($"'systemctl {string.Join(' ', arguments)}' failed: {result.Describe()}");

@@ -104,6 +104,8 @@ internal static class NodeFile
             ("scope", Text(plan.Scope)), ("name", Text(plan.Name)),
             ("restapi", Map(("listen", Text(api)), ("connect_address", Text(plan.At(plan.ApiPort))))),
             ("raft", plan.Postgres is null ? raft.With("witness", Flag(true)) : raft));
+        if (!hasEndpoint && !new HostPort(plan.Address, 0).IsLoopback)
+            document = document.Merge(Map(("restapi", Map(("listen_localhost", Flag(true))))));
         if (plan.Site is { } site) document = document.With("site", Text(site));
         if (plan.Postgres is { } postgres) document = document.With("postgresql", PostgresSection(plan, postgres, wildcard));
         document = document.Merge(shared);

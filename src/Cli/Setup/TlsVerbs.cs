@@ -1,6 +1,8 @@
 using System.CommandLine;
 using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Cli.Setup;
@@ -90,17 +92,27 @@ internal static class TlsVerbs
     {
         TlsState? state = await rollout.SurveyAsync(null, cancellation) ?? throw new CliException(NotEnabled);
         await rollout.CatchUpAsync(state, cancellation);
+        IReadOnlyList<ProxyHost> proxies = (await rollout.ReadAsync(cancellation)).Proxies ?? [];
+        string onProxies = $"Run 'patroni-raft proxy setup' again on {string.Join(", ", proxies.Select(static proxy => proxy.Address))} now.";
         if (!finishes)
         {
             await rollout.SpreadAsync(state.BeginRotation(CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow)) ?? state, cancellation);
             terminal.Output.WriteLine($"Every member trusts the old and the new CA. {FinishAdvice}");
+            if (proxies.Count > 0) terminal.Output.WriteLine(onProxies);
             return;
         }
 
+        if (state.Next is { Certificate: var next }
+            && proxies.FirstOrDefault(proxy => !proxy.Authorities.Contains(ProxyRules.DigestOf(next))) is { Address: var behind })
+        {
+            throw new CliException($"The proxy at {behind} lacks the new CA, and would lose all members. First {ProxyRules.Repair}. "
+                + $"If the host is gone, run 'patroni-raft proxy remove {behind}'.");
+        }
         bool isRotating = state.ContinueRotation() is not null;
         for (; state is not null; state = state.ContinueRotation()) await rollout.SpreadAsync(state, cancellation);
         terminal.Output.WriteLine(isRotating
             ? "Every member has a certificate from the new CA. To remove the old CA from the clients, give them the output of 'patroni-raft tls show' again."
             : "No replacement of the CA is in progress. 'patroni-raft tls rotate-ca' begins one.");
+        if (isRotating && proxies.Count > 0) terminal.Output.WriteLine(onProxies);
     }
 }

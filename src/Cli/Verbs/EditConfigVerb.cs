@@ -15,7 +15,7 @@ internal static class EditConfigVerb
     /// What the cluster does now, and verbs of their own change. With a version from a planned day nobody would take over any more, or the primary would follow
     /// whom the cluster followed then.
     /// </summary>
-    private static readonly string[] OfNow = ["pause", "standby_cluster"];
+    private static readonly string[] OfNow = ["pause", "standby_cluster", "cluster_stopped"];
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {

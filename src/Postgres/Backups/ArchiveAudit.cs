@@ -40,11 +40,12 @@ public static class ArchiveAudit
         var tool = new PgBackRest(repository);
         RepositoryContents contents = survey.Contents;
         if (!contents.Exists) return NoStanza(repository);
+        if (contents.Backups is [.., var last] && !survey.Present.Contains(last)) return $"files of the backup {last.Label} are missing";
         if (survey is not { Own: [var newest, ..], Archive: { } stored }) return "the repository has no backup of this cluster";
         // New replicas start from the last backup. With a rival, the two clusters would outdo each other until the repository is full.
         if (survey.Rivals.IsEmpty && contents.Backups[^1] != newest)
             return $"the newest backup {contents.Backups[^1].Label} does not lead to the cluster's timeline";
-        // pgBackRest lists a backup even if its directory is gone.
+        // pgBackRest lists a backup even if its files are gone.
         foreach (string label in newest.References.Append(newest.Label))
         {
             if (contents.Backups.FirstOrDefault(one => one.Label == label) is not { } part || !await tool.IsCompleteAsync(part, cancellation))

@@ -84,7 +84,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         if (hold is null && tool.ExpiresAfterBackups)
         {
             long kept = RetentionRules.Configured(backup, all, DateTimeOffset.UtcNow);
-            all = await BackupExpiry.RunAsync(tool, all, kept, releasesClean: false, cancellation);
+            all = await BackupExpiry.RunAsync(tool, all, backup, kept, releasesClean: false, cancellation);
         }
         // A recovery to a time needs a later commit, which an idle cluster would lack.
         Begin("archiving the first commit after the backup");

@@ -93,16 +93,18 @@ public sealed partial class PgBackRest(BackupRepository repository)
         }
     }
 
-    /// <summary>Checks the spool directories that the operator has chosen. Only asynchronous archiving would try them.</summary>
-    public void CheckSpool()
+    /// <summary>Why pgBackRest could not use its spool and lock directories, or null. Only archiving would try some of them.</summary>
+    public string? WhyNoWorkDirectory()
     {
-        foreach ((_, _, string path) in Options.All.Where(static option => option.Name == "spool-path"))
+        foreach ((_, string name, string path) in new SharedOptions(File.ReadAllText(repository.ConfigFile)).All)
         {
-            string existing = path;
+            if (name is not ("spool-path" or "lock-path")) continue;
+            string existing = name == "spool-path" ? Path.Combine(path, "archive", repository.Stanza, "out") : path;
             while (!Path.Exists(existing) && Path.GetDirectoryName(existing) is { } parent) existing = parent;
             if (DirectoryAccess.WhyNotWritten(existing) is { } problem)
-                throw new IOException($"spool-path {path} cannot be used: {problem}; create the directory, or remove the option");
+                return $"{name} {path} cannot be used: {problem}; create the directory for user {Environment.UserName}, or correct its mode";
         }
+        return null;
     }
 
     /// <summary>
@@ -125,11 +127,17 @@ public sealed partial class PgBackRest(BackupRepository repository)
         ReadJsonAsync([$"--set={label}", "info"], null,
             info => RepositoryContents.Parse(info, Mask).Backups.FirstOrDefault(one => one.Label == label)?.DamagedFiles ?? [], cancellation);
 
-    /// <summary>The entries of a directory below the stanza's archive. Only files have a modification time.</summary>
+    /// <summary>The entries of a directory below the stanza's archive. Empty files are left out. Only files have a time.</summary>
     public Task<(string Name, DateTimeOffset Time)[]> ListArchiveAsync(string directory, CancellationToken cancellation) =>
         ReadJsonAsync(["repo-ls", $"archive/{repository.Stanza}/{directory}"], null, static entries => entries.EnumerateObject()
+            .Where(static entry => !entry.Value.TryGetProperty("size", out JsonElement size) || size.GetInt64() > 0)
             .Select(static entry => (entry.Name, DateTimeOffset.FromUnixTimeSeconds(
                 entry.Value.TryGetProperty("time", out JsonElement time) ? time.GetInt64() : 0))).ToArray(), cancellation);
+
+    /// <summary>The names in the stanza's directory of backups, or in the directory of one backup.</summary>
+    public Task<string[]> ListBackupsAsync(CancellationToken cancellation, string label = "") =>
+        ReadJsonAsync(["repo-ls", Path.Combine("backup", repository.Stanza, label)], null,
+            static entries => entries.EnumerateObject().Select(static entry => entry.Name).ToArray(), cancellation);
 
     /// <summary>The text of a file below the stanza's archive.</summary>
     public Task<string> ReadArchivedAsync(string file, CancellationToken cancellation) =>

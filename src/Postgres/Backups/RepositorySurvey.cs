@@ -24,6 +24,9 @@ public sealed record RepositorySurvey(
     /// <summary>The timelines that another cluster has written.</summary>
     public ImmutableArray<TimelineId> Rivals { get; } = Archive is null ? [] : [.. RivalRules.Proven(Archive, Path)];
 
+    /// <summary>The backups whose directories exist, oldest first. pgBackRest also lists a backup that a cleaner has deleted.</summary>
+    public IReadOnlyList<StoredBackup> Present { get; private init; } = Contents.Backups;
+
     /// <summary>What the other cluster has written, or null if there is none.</summary>
     public string? DescribeRival(BackupRepository repository) => Rivals is [.., var newest]
         ? $"another cluster with the same database has archived timeline {newest} to {repository.Location}"
@@ -60,8 +63,11 @@ public sealed record RepositorySurvey(
         RecoveryPath path = HistoryMarks.PathOf(HistoryMarks.ReadLocal(settings.DataDir, timeline) ?? new(timeline, []), segmentBytes);
         if (contents.Archives.LastOrDefault(archive => archive.SystemIdentifier == system) is not { Id: var id })
             return new(contents, path, [], null);
-        ImmutableArray<StoredBackup> own = RecoveryPlanner.Candidates(contents.Backups.Where(backup => backup.ArchiveId == id), path, new());
+        HashSet<string> labels = [.. await tool.ListBackupsAsync(cancellation)];
+        StoredBackup[] present = [.. contents.Backups.Where(backup => labels.IsSupersetOf(backup.References.Append(backup.Label)))];
+        ImmutableArray<StoredBackup> own = RecoveryPlanner.Candidates(present.Where(backup => backup.ArchiveId == id), path, new());
         string first = readsAllWal ? "" : own.FirstOrDefault()?.FirstSegment ?? identity[1][..8];
-        return new(contents, path, own, await new ArchiveReader(tool, id, segmentBytes).ReadSinceAsync(first, path, cancellation));
+        return new(contents, path, own, await new ArchiveReader(tool, id, segmentBytes).ReadSinceAsync(first, path, cancellation))
+        { Present = present };
     }
 }

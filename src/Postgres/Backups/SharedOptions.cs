@@ -58,6 +58,9 @@ public sealed class SharedOptions
     /// <summary>Whether the repository has a passphrase.</summary>
     public bool IsEncrypted => Get("repo1-cipher-pass") is not null;
 
+    /// <summary>Whether an option would restore replicas with zeroed databases. Version 0.4.0 has stored such options.</summary>
+    public static bool OmitsDatabases(string name) => name is "db-include" or "db-exclude";
+
     /// <summary>The value that the operator has set for a command or for all commands, or null.</summary>
     public string? Get(string name, string command = "") =>
         options.FindLast(option => option.Name == name && (option.Command.Length == 0 || option.Command == command)).Value;
@@ -69,6 +72,7 @@ public sealed class SharedOptions
         SharedOption[] defaults = [.. Defaults, .. local, .. IsParallel ? ParallelDefaults : []];
         IEnumerable<string> sections =
             from option in options.Concat(defaults.Where(option => Get(option.Name, option.Command) is null))
+            where !OmitsDatabases(option.Name)
             group $"{option.Name}={option.Value}\n" by option.Command into lines
             select (lines.Key.Length == 0 ? "[global]\n" : $"{SectionPrefix}{lines.Key}]\n") + string.Concat(lines);
         return string.Join('\n', sections);

@@ -183,7 +183,7 @@ public sealed partial class InstanceController : IDisposable
     /// </summary>
     public void TrimLog()
     {
-        if (trimming.IsCompleted) trimming = Task.Run(() => OutputFile.Trim(LogFile));
+        if (trimming.IsCompleted) trimming = Task.Run(() => OutputFile.Trim(LogFile, keepsWeek: true));
     }
 
     /// <summary>
@@ -205,9 +205,14 @@ public sealed partial class InstanceController : IDisposable
         if (Current is { } running) Send(running, Libc.SigInt);
     }
 
-    /// <summary>SIGHUP: read the configuration files again.</summary>
+    /// <summary>
+    /// SIGHUP: read the configuration files again. The signal would kill a postmaster that has no handler yet. That one
+    /// needs no signal, because it reads the files after it has installed its handlers (postmaster.c).
+    /// </summary>
     public SignalResult Reload() =>
-        Current is { } running ? Send(running, Libc.SigHup) : new SignalResult.Refused($"PostgreSQL in {DataDir} is not running");
+        Current is not { } running ? new SignalResult.Refused($"PostgreSQL in {DataDir} is not running")
+        : SignalHandlers.Lacks(running.Pid, Libc.SigHup) ? new SignalResult.Sent()
+        : Send(running, Libc.SigHup);
 
     /// <summary>SIGHUP to every server process but the postmaster: one that shuts down passes none on to its WAL senders.</summary>
     public void ReloadWhileStopping() => SignalServers(Libc.SigHup, process => process.Pid != Current?.Pid);

@@ -19,7 +19,8 @@ internal static class OutputFile
     /// </summary>
     /// <param name="path">The file; it may be missing.</param>
     /// <param name="maximumBytes">How long it may be, and how much is kept.</param>
-    internal static void Trim(string path, long maximumBytes = MaximumBytes)
+    /// <param name="keepsWeek">Whether the former content goes to the <see cref="LogArchive"/>.</param>
+    internal static void Trim(string path, long maximumBytes = MaximumBytes, bool keepsWeek = false)
     {
         if (DurableFile.LengthOf(path) <= maximumBytes) return;
         string former = path + FormerSuffix;
@@ -27,6 +28,7 @@ internal static class OutputFile
         {
             using FileStream output = new(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
             output.Seek(-maximumBytes, SeekOrigin.End);
+            if (keepsWeek) LogArchive.Add(path, former, maximumBytes, DateTime.UtcNow);
             // First, because its room may be needed.
             File.Delete(former);
             try

@@ -3,6 +3,8 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Postgres.Rehearsals;
 
@@ -13,12 +15,20 @@ public sealed class ExtensionSurvey
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
     private Dictionary<string, (long DueMs, string[] Extensions)> databases = [];
 
+    private string? broken;
+
+    /// <summary>The failure of a database in which every login ends in an internal or a system error, or null.</summary>
+    public RehearsalFailure? BrokenDatabase { get; private set; }
+
     /// <summary>Returns each known extension with one database that has it. One call runs at a time.</summary>
     public async Task<IReadOnlyDictionary<string, string>> ContinueAsync(
         PostgresSettings settings, ServerFacts server, CancellationToken cancellation)
     {
         databases = server.Lists["database"].Distinct().ToDictionary(static name => name, name => databases.GetValueOrDefault(name, (0, [])));
-        if (databases.Keys.MinBy(name => databases[name].DueMs) is { } next && databases[next].DueMs <= BootClock.NowMs)
+        // A broken database is visited until it works, so that the failure is confirmed and ends in time.
+        string? again = broken is not null && databases.ContainsKey(broken) ? broken : null;
+        (broken, BrokenDatabase) = (null, null);
+        if ((again ?? databases.Keys.MinBy(name => databases[name].DueMs)) is { } next && databases[next].DueMs <= BootClock.NowMs)
             await VisitAsync(settings, next, cancellation);
         Dictionary<string, string> used = server.Lists["extension"].Distinct().ToDictionary(static name => name, _ => settings.Database);
         foreach ((string database, (_, string[] extensions)) in databases)
@@ -38,6 +48,12 @@ public sealed class ExtensionSurvey
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
+            if (error is PostgresException refusal && ServerRehearsal.IsBreakage(refusal.SqlState))
+            {
+                broken = database;
+                BrokenDatabase = new(ProblemCodes.UnreadableData, $"logins to the database {database} fail on this member "
+                    + $"({ErrorText.Of(error)}); run 'patroni-raft reinit CLUSTER MEMBER', after a switchover if it is the leader");
+            }
             // pg_hba may keep the agent out of a database, and each attempt leaves a line in the log.
             databases[database] = LoginRehearsal.IsRejection(error)
                 ? (BootClock.NowMs + RejectedPauseMs, [])

@@ -17,6 +17,12 @@ public static class OverrideRehearsal
         select new RehearsalFailure(ProblemCodes.Overridden, $"ALTER SYSTEM has set {altered.Key}, so as the primary this member "
             + $"would {harm}; on this member, run ALTER SYSTEM RESET {altered.Key} and SELECT pg_reload_conf()");
 
+    /// <summary>A repository gets no WAL without <c>archive_mode</c>, whichever file or command has turned it off.</summary>
+    public static RehearsalFailure? OfArchiveMode(PostgresSettings settings, ServerFacts server) =>
+        settings.Repository is null || server.NextStart["archive_mode"] != "off" ? null
+        : new(ProblemCodes.Overridden, "archive_mode is set to off, so as the primary this member would not archive WAL into the "
+            + "backup repository; turn it on where 'patroni-raft show-config --effective' shows it, and restart PostgreSQL");
+
     private static string? HarmOf(string name, string value, PostgresSettings settings, bool isSynchronous) =>
         (name, ParameterValue.ParseBool(value)) switch
         {

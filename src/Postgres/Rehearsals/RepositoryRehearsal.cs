@@ -51,8 +51,9 @@ public static class RepositoryRehearsal
     {
         if ((await ProgramTrial.RunAsync(BackupRepository.Program, "version", cancellation)).Obstacle is { } obstacle)
             return $"{obstacle}; install the package pgbackrest";
-        string? stop = new[] { repository.Stanza, "all" }.Select(name => $"{repository.Home}/lock/{name}.stop").FirstOrDefault(File.Exists);
-        return stop is null ? null : $"'pgbackrest stop' was run on this machine; delete {stop}";
+        string? locks = new SharedOptions(DurableFile.TryRead(repository.ConfigFile) ?? "").Get("lock-path", "archive-push");
+        string? stop = new[] { repository.Stanza, "all" }.Select(name => $"{locks}/{name}.stop").FirstOrDefault(File.Exists);
+        return stop is null ? new PgBackRest(repository).WhyNoWorkDirectory() : $"'pgbackrest stop' was run on this machine; delete {stop}";
     }
 
     /// <summary>Opens the catalogs, because cached attributes can hide a file server that is gone.</summary>

@@ -15,16 +15,19 @@ namespace Patroni.Raft.Postgres.Rehearsals;
 public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDictionary<string, string> NextStart, ILookup<string, string> Lists)
 {
     // The last line for a parameter wins. A parameter that has left the files returns to its default.
+    // The agent's session has its own synchronous_commit and default_transaction_read_only.
     private const string NextStartSql = """
         SELECT s.name, s.vartype, CASE WHEN s.source = 'command line' OR s.name = 'config_file' THEN s.setting
-          ELSE coalesce(f.setting, CASE WHEN s.source = 'configuration file' THEN s.boot_val ELSE s.setting END) END
+          ELSE coalesce(f.setting, CASE WHEN s.source = 'configuration file' OR s.name ~ '_(commit|only)$'
+            THEN s.boot_val ELSE s.setting END) END
         FROM pg_settings s LEFT JOIN (
           SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings ORDER BY lower(name), seqno DESC
         ) f USING (name)
         WHERE s.name LIKE 'ssl%' AND s.context = 'sighup' OR s.name LIKE '%preload_libraries' OR s.name IN ('archive_library',
           'dynamic_library_path', 'extension_control_path', 'config_file', 'hba_file', 'unix_socket_directories', 'logging_collector',
           'log_directory', 'log_filename', 'min_wal_size', 'max_wal_size', 'fsync', 'full_page_writes', 'data_checksums',
-          'wal_log_hints', 'lc_messages', 'lc_monetary', 'lc_numeric', 'lc_time')
+          'wal_log_hints', 'lc_messages', 'lc_monetary', 'lc_numeric', 'lc_time', 'shared_buffers', 'huge_pages',
+          'huge_page_size', 'archive_mode', 'default_transaction_read_only', 'synchronous_commit')
         """;
 
     // A session in a template would delay CREATE DATABASE.
@@ -39,6 +42,9 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
         UNION SELECT 'recovery', '' WHERE pg_is_in_recovery()
         """;
 
+    /// <summary>The rules of pg_hba.conf for network clients, without their options. Null if they cannot be read.</summary>
+    public string? Rules { get; private init; }
+
     /// <summary>The facts as the checks of <c>doctor</c> take them. The parts about authentication are empty.</summary>
     public ServerInventory ToInventory(IReadOnlyDictionary<string, string> extensions)
     {
@@ -48,13 +54,31 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
 
     internal static async Task<ServerFacts> ReadAsync(NpgsqlConnection connection, CancellationToken cancellation)
     {
-        static string Value(string[] row) => row[1] == "bool" && ParameterValue.ParseBool(row[2]) is { } flag ? (flag ? "on" : "off") : row[2];
+        static string Value(string[] row) => row[1] is "bool" or "enum" && ParameterValue.ParseBool(row[2]) is { } flag ? (flag ? "on" : "off") : row[2];
 
         List<string[]> parameters = await InventoryReader.RowsAsync(connection, NextStartSql, cancellation);
         List<string[]> names = await InventoryReader.RowsAsync(connection,
             $"SELECT kind, {CatalogNames.Bytes("name")} FROM ({ListsSql}) list (kind, name) ORDER BY 1, 2", cancellation);
         ILookup<string, string> lists = names.ToLookup(static row => row[0], static row => row[1]);
         return new(connection.PostgreSqlVersion.Major, lists.Contains("recovery"),
-            ServerParameters.Of(parameters.Select(static row => KeyValuePair.Create(row[0], Value(row)))), lists);
+            ServerParameters.Of(parameters.Select(static row => KeyValuePair.Create(row[0], Value(row)))), lists)
+        { Rules = await ReadRulesAsync(connection, cancellation) };
+    }
+
+    private static async Task<string?> ReadRulesAsync(NpgsqlConnection connection, CancellationToken cancellation)
+    {
+        try
+        {
+            List<string[]> rows = await InventoryReader.RowsAsync(connection, """
+                SELECT concat_ws(' ', type, database, user_name, address, netmask, auth_method)
+                FROM pg_hba_file_rules WHERE type <> 'local'
+                """, cancellation);
+            return string.Join('\n', rows.Select(static row => row[0]));
+        }
+        catch (PostgresException)
+        {
+            // The check of the start files reports a missing file.
+            return null;
+        }
     }
 }

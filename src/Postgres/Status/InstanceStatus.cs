@@ -77,6 +77,8 @@ public sealed record InstanceStatus
     /// <c>local</c> by ALTER ROLE, ALTER DATABASE or a file. The first twenty; seconds old at most.
     /// </summary>
     public ImmutableArray<string> NotWaiting { get; init; } = [];
+    /// <summary>The client connections, and max_connections.</summary>
+    public (int Used, int Maximum)? Connections { get; init; }
     /// <summary>synchronous_standby_names in effect.</summary>
     public required string SynchronousStandbyNames { get; init; }
 

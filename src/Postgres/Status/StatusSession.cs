@@ -17,9 +17,14 @@ internal sealed class StatusSession : IAsyncDisposable
     private readonly string login;
     private readonly ImmutableSortedDictionary<string, string> enforced;
     private readonly int version;
-    private readonly SlowReading<ImmutableArray<string>> fileErrors = new([]), notWaiting = new([]);
+    private readonly SlowReading<ImmutableArray<string>> fileErrors = new([]), notWaiting = new([]), connections = new([], seconds: 15);
     private readonly SlowReading<OpenTransactions> transactions = new(OpenTransactions.None);
     private readonly SlowReading<ArchiverStatus?> archiver = new(null);
+
+    private static readonly string Connections = $"""
+        SELECT {CatalogNames.Bytes("unnest(ARRAY[count(*)::text, current_setting('max_connections')])")}
+        FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend'
+        """;
 
     private StatusSession(NpgsqlConnection connection, NpgsqlBatch batch, PostgresSettings settings, string login)
     {
@@ -89,6 +94,9 @@ internal sealed class StatusSession : IAsyncDisposable
         return main with
         {
             Activity = activity,
+            Connections = await connections.GetAsync(() => ReadTextsAsync(Connections, cancellation)) is [var used, var most]
+                ? (int.Parse(used), int.Parse(most))
+                : null,
             Archiver = main.InRecovery ? null : await archiver.GetAsync(() => ReadArchiverAsync(cancellation)),
             Replication = replication.ToImmutable(),
             Slots = slots.ToImmutable(),

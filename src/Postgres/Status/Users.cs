@@ -79,7 +79,7 @@ internal static class Users
         return new(renewed.ToImmutable(), left.ToImmutable());
     }
 
-    private static async Task EnsureAsync(NpgsqlConnection connection, Credentials user, string options, CancellationToken cancellation)
+    internal static async Task EnsureAsync(NpgsqlConnection connection, Credentials user, string options, CancellationToken cancellation)
     {
         await using NpgsqlCommand exists = new("SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = $1", connection);
         exists.Parameters.Add(new() { Value = user.Username });
@@ -89,7 +89,7 @@ internal static class Users
         await ExecuteAsync(connection, $"{verb} ROLE {Identifier(user.Username)} WITH {options}{password}", cancellation);
     }
 
-    private static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellation)
+    internal static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellation)
     {
         await using NpgsqlCommand command = new(sql, connection);
         await command.ExecuteNonQueryAsync(cancellation);

@@ -152,12 +152,27 @@ public static partial class ClusterStateMachine
             : context.MovePeer(PeerTrigger.Register, peer.Name, peer, new PeerRegistered(peer)) ?? context.Accept();
     }
 
+    private static Outcome RecordWitness(ApplyContext context, ReportWitness c)
+    {
+        if (!context.State.Peers.ContainsKey(c.Node)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownPeer.Of(c.Node));
+        SetWitnessProblems(context, c.Node, c.Problems);
+        return context.Accept();
+    }
+
+    private static void SetWitnessProblems(ApplyContext context, NodeName node, ProblemList problems)
+    {
+        var all = context.State.WitnessProblems ?? ImmutableSortedDictionary<NodeName, ProblemList>.Empty;
+        all = problems.IsEmpty ? all.Remove(node) : all.SetItem(node, problems);
+        context.State = context.State with { WitnessProblems = all.IsEmpty ? null : all };
+    }
+
     private static Outcome Remove(ApplyContext context, RemovePeer c)
     {
         bool endsTopology = ClusterChecks.EndsTopology(context.State, c.Node),
         hasData = context.State.Peers.GetValueOrDefault(c.Node) is { Kind: PeerKind.Data };
         if (context.MovePeer(PeerTrigger.Remove, c.Node, null, new PeerRemoved(c.Node)) is { } refusal) return refusal;
         if (context.State.Members.TryGetValue(c.Node, out Member? member)) context.MoveMember(c.Node, MemberTrigger.Remove);
+        SetWitnessProblems(context, c.Node, default);
         if (hasData) RetireSlots(context, [SlotNames.Of(c.Node)]);
         if (member?.ScheduledRestart is not null) context.MoveRestart(RestartTrigger.Remove, c.Node, null, null);
         foreach ((NodeMode mode, _) in member?.Orders ?? []) context.MoveMode(ModeTrigger.Remove, c.Node, mode, null, null);

@@ -104,6 +104,9 @@ public static partial class ClusterStateMachine
         CommandTag.UseJoinToken => JoinTokenRules.Use(context, (UseJoinToken)c),
         CommandTag.SetArchiveState => SetArchive(context, (SetArchiveState)c),
         CommandTag.RecordBackup => BackupHandlers.Record(context, (RecordBackup)c),
+        CommandTag.ReportWitness => RecordWitness(context, (ReportWitness)c),
+        CommandTag.SetProxy => ProxyHandlers.Set(context, (SetProxy)c),
+        CommandTag.RemoveProxy => ProxyHandlers.Remove(context, (RemoveProxy)c),
     };
 #pragma warning restore CS8524
 }

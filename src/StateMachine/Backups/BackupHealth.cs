@@ -9,6 +9,10 @@ public static class BackupHealth
 {
     private const long DayMs = 86_400_000, LongestArchiveDelayMs = 60_000;
 
+    /// <summary>The problem for <see cref="AwaitsSetup"/>.</summary>
+    public static MemberProblem NotSetUp { get; } =
+        new(ProblemCodes.BackupNotSetUp, "backups are not set up yet; run 'patroni-raft backup setup', or set backup.disabled");
+
     /// <summary>The ages of the last backup and the last verified restore.</summary>
     public static string Summary(ClusterState state, long unixMs)
     {
@@ -70,12 +74,30 @@ public static class BackupHealth
     public static IEnumerable<string> Notices(ClusterState state)
     {
         if (Stopped(state) is { } stopped) yield return stopped.Message;
-        if (state.Settings.Backup.Repository is not null
-            && state.Settings.Postgresql.Parameters.TryGetValue("archive_command", out string? command) && BackupRules.IsPlaceholder(command))
+        if (state.Settings.Backup.Repository is null) yield break;
+
+        IReadOnlyDictionary<string, string> parameters = state.Settings.Postgresql.Parameters;
+        if (OwnArchiver(parameters) is { } own) yield return own.Message;
+        if (parameters.GetValueOrDefault("archive_mode")?.ToLowerInvariant() is "off" or "false" or "no" or "0")
+            yield return "archive_mode is off, so after a restart no WAL reaches the backup repository. Turn it on again";
+        if (parameters.TryGetValue("archive_command", out string? command) && BackupRules.IsPlaceholder(command))
         {
             yield return "archive_command has no effect while backup.repository is set. To free space in the repository, "
                 + "run 'patroni-raft backup expire --keep 1'. To free space in pg_wal, run 'patroni-raft archive --discard'";
         }
+    }
+
+    /// <summary>The advisory for a cluster with a repository, if these parameters archive in another way. That may be a wrapper.</summary>
+    /// <param name="parameters">The parameters.</param>
+    /// <param name="generated">The repository's own <c>archive_command</c>.</param>
+    public static MemberProblem? OwnArchiver(IReadOnlyDictionary<string, string> parameters, string? generated = null)
+    {
+        string? command = parameters.GetValueOrDefault("archive_command");
+        string? name = parameters.GetValueOrDefault("archive_library") is { Length: > 0 } ? "archive_library"
+            : command == generated || BackupRules.IsPlaceholder(command) ? null
+            : "archive_command";
+        return name is null ? null : new(ProblemCodes.OwnArchiver, $"your {name} replaces the archiving into the backup repository, "
+            + $"so the recovery window may no longer grow; remove {name}, unless it writes to that repository itself");
     }
 
     /// <summary>The problem of a primary whose oldest unarchived WAL file has this age, or null.</summary>

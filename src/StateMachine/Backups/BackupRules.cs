@@ -16,6 +16,7 @@ public static class BackupRules
         { IsStandbyCluster: true } => "A standby cluster takes no backups. Run the command on the primary cluster.",
         { Backups: null } => Why.NoBackupTool.Of().Sentence,
         { Backups.Open: { } run } => $"A {run.Title} is running on {run.Owner}. Wait for it, or run 'patroni-raft backup cancel'.",
+        { Settings.ClusterStopped: true } => "The cluster is stopped. Run 'patroni-raft start-cluster'.",
         { Leadership: not Led } or { Restored: not null } => "The cluster has no primary. Run 'patroni-raft explain'.",
         { Backups.FullDue: not null } when kind == BackupKind.Verify => "No backup can be recovered to the present. Run 'patroni-raft backup now' first.",
         _ => null,
@@ -75,9 +76,10 @@ public static class BackupRules
     public static long KeptFullBackups(long retention, IEnumerable<bool> areExtra) =>
         areExtra.Reverse().Index().Aggregate(retention, static (kept, backup) => backup.Item && backup.Index < kept ? kept + 1 : kept);
 
-    /// <summary>Whether a replica that starts from the newest backup can reach the primary.</summary>
+    /// <summary>Whether a replica that starts from the newest backup is intact, and can reach the primary.</summary>
     public static bool CanCloneFromBackup(ClusterState state) => state is { Backups.FullDue: null, IsStandbyCluster: false }
-        && BackupHealth.Reported(state).All(static problem => problem.Code != ProblemCodes.BackupSecondWriter);
+        && BackupHealth.Reported(state).All(static problem =>
+            problem.Code is not (ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum));
 
     /// <summary>Whether an archive or restore command transfers no file.</summary>
     public static bool IsPlaceholder(string? command) =>

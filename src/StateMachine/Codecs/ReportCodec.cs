@@ -7,13 +7,13 @@ internal static class ReportCodec
 {
     /// <summary>Feature level 7 knows only the first flag, and reads the byte as a Boolean value.</summary>
     private const int HasFlushed = 1, PreparesStop = 2, UsesArchive = 4, HasLibc = 8, HasOwnCertificate = 16, RequiresTls = 32,
-        HasNotChecked = 64, AllFlags = 127;
+        HasNotChecked = 64, HasAdvisories = 128;
 
     /// <summary>Whether the report has a field of feature level 7 or later. Other reports keep the form that earlier versions read.</summary>
     public static bool IsExtended(MemberReport report) =>
         report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote || !report.Problems.IsEmpty
         || report.PreparesStop || report.UsesArchive || report.LibcVersion is not null || report.HasOwnCertificate || report.RequiresTls
-        || !report.NotChecked.IsEmpty;
+        || !report.NotChecked.IsEmpty || !report.Advisories.IsEmpty;
 
     public static void Write(WireWriter w, MemberReport r)
     {
@@ -46,8 +46,9 @@ internal static class ReportCodec
         w.Bool(r.CannotReachRemote);
         w.Byte((byte)((r.Flushed is null ? 0 : HasFlushed) | (r.PreparesStop ? PreparesStop : 0) | (r.UsesArchive ? UsesArchive : 0)
             | (r.LibcVersion is null ? 0 : HasLibc) | (r.HasOwnCertificate ? HasOwnCertificate : 0) | (r.RequiresTls ? RequiresTls : 0)
-            | (r.NotChecked.IsEmpty ? 0 : HasNotChecked)));
+            | (r.NotChecked.IsEmpty ? 0 : HasNotChecked) | (r.Advisories.IsEmpty ? 0 : HasAdvisories)));
         if (!r.NotChecked.IsEmpty) WriteProblems(w, r.NotChecked);
+        if (!r.Advisories.IsEmpty) WriteProblems(w, r.Advisories);
         if (r.LibcVersion is { } libc) w.Text(libc);
         if (r.Flushed is not { } flushed) return;
         w.UInt32(flushed.Timeline.Value);
@@ -90,7 +91,6 @@ internal static class ReportCodec
             CannotReachRemote = r.Bool(),
         };
         byte flags = r.Byte();
-        if (flags > AllFlags) throw new UndecodableException("A report has unknown flags.");
         report = report with
         {
             PreparesStop = (flags & PreparesStop) != 0,
@@ -98,17 +98,18 @@ internal static class ReportCodec
             HasOwnCertificate = (flags & HasOwnCertificate) != 0,
             RequiresTls = (flags & RequiresTls) != 0,
             NotChecked = (flags & HasNotChecked) != 0 ? ReadProblems(ref r) : default,
+            Advisories = (flags & HasAdvisories) != 0 ? ReadProblems(ref r) : default,
             LibcVersion = (flags & HasLibc) != 0 ? r.Text() : null,
             Flushed = (flags & HasFlushed) != 0 ? new(new(r.UInt32()), new(r.UInt64())) : null,
         };
-        if ((flags & HasNotChecked) != 0 && report.NotChecked.IsEmpty)
+        if (((flags & HasNotChecked) != 0 && report.NotChecked.IsEmpty) || ((flags & HasAdvisories) != 0 && report.Advisories.IsEmpty))
             throw new UndecodableException("A report lacks the checks that its flags announce.");
         return IsExtended(report) ? report : throw new UndecodableException("A report lacks the fields that its kind announces.");
     }
 
-    private static void WriteProblems(WireWriter w, ProblemList problems) =>
+    public static void WriteProblems(WireWriter w, ProblemList problems) =>
         w.List(problems.Items, static (w, problem) => w.Text(problem.Code).Text(problem.Message));
 
-    private static ProblemList ReadProblems(ref WireReader r) =>
+    public static ProblemList ReadProblems(ref WireReader r) =>
         new(r.List(8, static (ref r) => new MemberProblem(r.Text(), r.Text())));
 }

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Conditions;
@@ -35,6 +36,10 @@ public static class ClusterConditions
     {
         List<Condition> found = [.. OfMembers(state, inputs), .. OfSetup(state, inputs.Voters)];
         if (inputs.IsOutdated) return [.. found];
+        found.AddRange(OwnCertificateRules.Deviating(state).Select(static name => new Condition(
+            ConditionSource.Cluster, ProblemCodes.MixedCertificates, "PostgreSQL has its own certificate here, but the managed one on "
+            + "other members, so verifying clients can fail; remove its ssl_cert_file and ssl_key_file, or set them on all members", [name])));
+
         // The primary reports most problems of the backups itself.
         return [.. found, .. OfCluster(state, inputs.UnixMs).Where(condition =>
             !found.Exists(known => known.IsMemberProblem && known.Code == condition.Code))];
@@ -63,6 +68,14 @@ public static class ClusterConditions
                 yield return new(ConditionSource.Member, code, message, [name]);
             foreach ((string code, string message) in report.NotChecked.Items)
                 yield return new(ConditionSource.Member, code, message, [name], ConditionStatus.NotChecked);
+            foreach ((string code, string message) in report.Advisories.Items)
+                yield return new(ConditionSource.Cluster, code, message, [name]);
+        }
+
+        foreach ((NodeName name, ProblemList problems) in state.WitnessProblems ?? ImmutableSortedDictionary<NodeName, ProblemList>.Empty)
+        {
+            if (inputs.IsOutdated || name == inputs.Own?.Name) continue;
+            foreach ((string code, string message) in problems.Items) yield return new(ConditionSource.Member, code, message, [name]);
         }
     }
 
@@ -86,9 +99,7 @@ public static class ClusterConditions
             FaultTolerance.SharedHost(state),
             MemberProblem.Of(ProblemCodes.SiteLoss, [.. SiteSurvival.Assess(state).Select(static site => site.Outage ?? "")]),
             .. BackupHealth.OfRecord(state, unixMs),
-            BackupHealth.AwaitsSetup(state, discardsWal: false)
-                ? new(ProblemCodes.BackupNotSetUp, "backups are not set up yet; run 'patroni-raft backup setup', or set backup.disabled")
-                : null,
+            BackupHealth.AwaitsSetup(state, discardsWal: false) ? BackupHealth.NotSetUp : null,
         ];
         return ProblemList.Of(problems).Items
             .Select(static problem => new Condition(ConditionSource.Cluster, problem.Code, problem.Message, []));

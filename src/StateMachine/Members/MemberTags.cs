@@ -33,6 +33,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>See <see cref="RejectedBy"/>. Never set below feature level 9.</summary>
     public const string RejectedByKey = "$rejected_by";
 
+    /// <summary>See <see cref="Digests"/>. Never set below feature level 9.</summary>
+    public const string DigestsKey = "$digests";
+
     private static readonly ConditionalWeakTable<MemberReport, MemberTags> Cache = [];
 
     /// <summary>Data center, zone or region that the node runs in (<c>site</c>); null when it does not say.</summary>
@@ -56,6 +59,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The members that reject the node's replication login, one in each line; null when none does.</summary>
     public string? RejectedBy { get; init; }
 
+    /// <summary>The digests of the settings that a failover should not change; null before the first rehearsal.</summary>
+    public string? Digests { get; init; }
+
     /// <summary>No tags.</summary>
     public static MemberTags None { get; } = new(1, false, false, false, false, null);
 
@@ -63,13 +69,14 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     public static MemberTags Of(MemberReport report) => Cache.GetValue(report, static r => Read(r.TagsJson));
 
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
-    public static bool IsAgents(string key) => key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey;
+    public static bool IsAgents(string key) =>
+        key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey or DigestsKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
         json.Contains("\"$", StringComparison.Ordinal) && SettingJson.ParseObject(json, new List<ConfigurationProblem>()) is { } tags
             ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey).Without(CopyTurnKey)
-                .Without(RejectedByKey))
+                .Without(RejectedByKey).Without(DigestsKey))
             : json;
 
     /// <summary>The tags of a node with whom a change feed would not go on for certain.</summary>
@@ -88,6 +95,10 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The tags with <see cref="RejectedByKey"/>.</summary>
     public static string WithRejectedBy(string json, IEnumerable<NodeName> members) =>
         string.Join('\n', members) is { Length: > 0 } text ? With(json, RejectedByKey, new(text, SettingScalarKind.Text)) : json;
+
+    /// <summary>The tags with <see cref="DigestsKey"/>.</summary>
+    public static string WithDigests(string json, string? digests) =>
+        digests is null ? json : With(json, DigestsKey, new(digests, SettingScalarKind.Text));
 
     /// <summary>Whether a member rejects the node's replication login.</summary>
     public bool IsRejectedBy(NodeName member) => RejectedBy?.Split('\n').Contains(member.Value) == true;
@@ -119,6 +130,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
                 Site = tags.TryGetProperty(SiteKey, out JsonElement site) ? site.GetString() : null,
                 Vip = tags.TryGetProperty(VipKey, out JsonElement vip) ? vip.GetString() : null,
                 Warnings = tags.TryGetProperty(WarningsKey, out JsonElement warnings) ? warnings.ToString() : null,
+                Digests = tags.TryGetProperty(DigestsKey, out JsonElement digests) ? digests.ToString() : null,
                 RejectedBy = tags.TryGetProperty(RejectedByKey, out JsonElement rejecting) ? rejecting.ToString() : null,
             };
         }

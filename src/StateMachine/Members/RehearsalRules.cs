@@ -21,6 +21,7 @@ public static class RehearsalRules
         ProblemCodes.Repository, ProblemCodes.Subscription, ProblemCodes.RewindUnusable, ProblemCodes.InnerTablespace,
         ProblemCodes.Overridden, ProblemCodes.DamagedPages, ProblemCodes.Installation, ProblemCodes.UnreadableData,
         ProblemCodes.AgentFiles, ProblemCodes.OtherUnit, ProblemCodes.Certificate, ProblemCodes.Durability, ProblemCodes.AgentService,
+        ProblemCodes.ProxyOutdated, ProblemCodes.PoolerLogin,
     ];
 
     /// <summary>The running servers that a member may have to follow. All are voters, so the logins grow linearly with the non-voters.</summary>
@@ -35,6 +36,14 @@ public static class RehearsalRules
             && (member.Name == state.Leader
                 || (!hbaDependsOnRole && !state.IsNonVoter(member.Name) && MemberTags.Of(member.Report).FailoverPriority > 0)));
     }
+
+    /// <summary>
+    /// Where a round tries the rewind login. The role and its privileges replicate, and the replication login proves TLS.
+    /// Members with the same pg_hba rules therefore take turns.
+    /// </summary>
+    public static IEnumerable<Member> RewindTargets(IEnumerable<Member> targets, int round) => targets
+        .GroupBy(static member => MemberTags.Of(member.Report).Digests ?? member.Name.Value)
+        .Select(equal => equal.ElementAt(round % equal.Count()));
 
     /// <summary>Whether a member reports that no new login to its PostgreSQL works.</summary>
     public static bool LoginsFail(MemberReport report) => Has(report, ProblemCodes.LoginsFail);
@@ -56,7 +65,7 @@ public static class RehearsalRules
     internal static int Handicap(ClusterState state, NodeName node) =>
         state.Members.GetValueOrDefault(node) is not { } member ? 0
         : LoginsFail(member.Report) ? 3
-        : state.Members.Values.Any(other => IsRejected(other, node)) ? 2
+        : state.Members.Values.Any(other => IsRejected(other, node)) || ProxyRules.IsMissing(state, member) ? 2
         : Has(member.Report, ProblemCodes.Repository) ? 1
         : 0;
 

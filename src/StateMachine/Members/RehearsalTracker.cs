@@ -25,7 +25,10 @@ public sealed record RehearsalTracker(ImmutableArray<RehearsalFailure> Latest, I
     /// <summary>The pause before the first round, in milliseconds. A server that has just started has more urgent work.</summary>
     public const long FirstPauseMs = 20_000;
 
-    private const long HealthyPauseMs = 30_000, ConfirmPauseMs = 2_000, FailingPauseMs = 10_000;
+    /// <summary>The pause between rounds without a failure. The rest of a minute is for two rounds and the report.</summary>
+    public const long HealthyPauseMs = 45_000;
+
+    private const long ConfirmPauseMs = 2_000, FailingPauseMs = 10_000;
 
     /// <summary>No round has failed.</summary>
     public static RehearsalTracker None { get; } = new([], []);

@@ -78,6 +78,7 @@ public static class EventSentences
         NodeModeSet e => e.Order.After($"{e.Node} was put into node maintenance"),
         NodeModeEnded e => $"the {(e.Mode == NodeMode.Fence ? "manual fence" : "node maintenance")} of {e.Node} {(e.Expired ? "expired" : "ended")}",
         JoinTokenIssued e => $"a join token for {e.Uses} {(e.Uses == 1 ? "node" : "nodes")} was issued, valid until {TimeText.Utc(e.ExpiresUnixMs)}",
+        ProxyChanged e => $"the proxy at {e.Address} was {(e.Removed ? "removed" : "configured")}",
         JoinTokenUsed e => $"{e.Node} used a join token; uses left: {e.UsesLeft}",
         BackupEnded e => $"the {e.Run.Describe()}",
         RequestNoted e => $"{e.Node} received {e.Request} and responded with HTTP {e.Status}",

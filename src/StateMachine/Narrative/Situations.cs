@@ -131,7 +131,7 @@ public static class Situations
         if (!state.Members.TryGetValue(led.Lease.Holder, out Member? holder)) return;
         if (holder.Presence == MemberPresence.Silent) reasons.Add($"{holder.Name} stopped reporting");
         else if (state.HoldsPrimary) reasons.Add($"operation {state.Operation!.Id} ({state.Operation.Kind}) keeps PostgreSQL on {holder.Name} stopped");
-        else if (holder.Report.State != PostgresState.Running)
+        else if (holder.Report.State != PostgresState.Running && !state.Settings.ClusterStopped)
         {
             string limit = EventSentences.Seconds(state.Settings.PrimaryStartTimeoutMs);
             reasons.Add(

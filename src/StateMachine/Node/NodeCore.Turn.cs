@@ -8,6 +8,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Failsafe;
 using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
@@ -37,6 +38,9 @@ public sealed partial class NodeCore
         var outbox = new Outbox(proposer, state, seen.Raft.UnderWay);
         bool hasPostgres = view.Observed.Kind == PeerKind.Data, isRefused = ReadinessDecisions.RefusalOf(view) is not null;
         bool isRegistered = !isRefused && Register(outbox, seen, view);
+        if (isRegistered && !hasPostgres && view.State.FeatureLevel >= RehearsalRules.Level
+            && seen.Report.Problems != (view.State.WitnessProblems?.GetValueOrDefault(self) ?? default))
+            outbox.Post(new ReportWitness(self, seen.Report.Problems));
         bool renews = hasPostgres && !isRefused && KeepUp(outbox, view);
         PromisedRound? asks = hasPostgres ? KeepFailsafe(outbox, seen, view) : null;
         if (seen.Raft.LeadsGroup && (hasPostgres || !isRefused))

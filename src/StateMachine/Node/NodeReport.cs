@@ -44,6 +44,7 @@ internal static class NodeReport
                 known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
                 UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world),
                 CollationRules.Problem(world.State, world.Self, world.Postgres.Collations),
+                world.State.Leader == world.Self ? ProxyRules.Problem(world.State) : null,
                 .. RehearsalRules.Problems(world.Postgres.Rehearsals.Failures)]);
         return PlannedStops.Announce(world.Report, world, known) with
         {
@@ -62,6 +63,7 @@ internal static class NodeReport
             Note = urgent.IsEmpty ? Both(lasting.FirstMessage, slots.Message) : urgent.FirstMessage,
             Problems = ProblemList.Of([.. urgent.Items, .. lasting.Items, slots]),
             NotChecked = NotChecked(world),
+            Advisories = world.State.FeatureLevel < ClusterConditions.NotCheckedLevel ? default : world.Report.Advisories,
             DiskTrouble = known.Disks.Reason,
             // A node without either declines elections: whoever hands leadership over must know that before the primary stops.
             WatchdogFailed = world.Report.WatchdogFailed || FencingDecisions.WhyUnguarded(world) is not null,

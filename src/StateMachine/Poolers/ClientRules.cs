@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -23,7 +24,10 @@ public static class ClientRules
     public const long ForgetMs = 1_000;
 
     /// <summary>The poolers that this node has to tell now.</summary>
-    public static ImmutableArray<string> Due(NodeView view) => view.State.HeldClients is { } hold && MayGoOn(view) ? Due(view, hold) : [];
+    public static ImmutableArray<string> Due(NodeView view) => view.State.HeldClients is not { } hold ? []
+        : MayGoOn(view) ? Due(view, hold)
+        : view is { StateIsCurrent: true, State.Leadership: Elected } && view.State.Leader == view.Self ? DuringPromotion(view, hold)
+        : [];
 
     /// <summary>What the log does not know yet of poolers that were told.</summary>
     public static IEnumerable<ReportResumed> News(NodeView view) => view.State.HeldClients is { } hold ? News(view, hold) : [];
@@ -39,6 +43,10 @@ public static class ClientRules
         : view.Memory.Clients.OverAtMs is { } over && over + OthersWaitMs > view.NowMs
             ? over + OthersWaitMs
             : DeadlineMs(view);
+
+    /// <summary>The HAProxy of <c>proxy setup</c> holds connections until there is a primary, so its PgBouncer need not wait.</summary>
+    private static ImmutableArray<string> DuringPromotion(NodeView view, ClientHold hold) =>
+        Due(view, hold).RemoveAll(pooler => ProxyRules.OfPooler(view.State, pooler) is null);
 
     private static long DeadlineMs(NodeView view) =>
         view.Memory.Clients.HeldAtMs + Math.Max(view.Traits.ResumeTimeoutMs, view.State.HoldsPrimary ? view.State.Settings.TtlMs : 0);

@@ -71,6 +71,7 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(UpgradeFinished), "upgrade_finished")]
 [JsonDerivedType(typeof(JoinTokenIssued), "join_token_issued")]
 [JsonDerivedType(typeof(JoinTokenUsed), "join_token_used")]
+[JsonDerivedType(typeof(ProxyChanged), "proxy_changed")]
 [JsonDerivedType(typeof(BackupEnded), "backup_ended")]
 public abstract record ClusterEvent;
 

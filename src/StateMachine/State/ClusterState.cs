@@ -97,6 +97,14 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public BackupState? Backups { get; init; }
 
+    /// <summary>The hosts on which <c>proxy setup</c> has run; null if there is none, and below feature level 9.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<ProxyHost>? Proxies { get; init; }
+
+    /// <summary>The problems of the witnesses; null if there is none, and below feature level 9.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableSortedDictionary<NodeName, ProblemList>? WitnessProblems { get; init; }
+
     /// <summary>Whether an operator moved the leader to a site other than <c>preferred_site</c>. Never set below feature level 8.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsPlacedByOperator { get; init; }

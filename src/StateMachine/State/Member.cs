@@ -180,6 +180,13 @@ public sealed record MemberReport
     /// <summary>The checks that have no result, each with its cause. Never set below feature level 9.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ProblemList NotChecked { get; init; }
+
+    /// <summary>
+    /// Risks that an operator may have chosen. They are conditions of the cluster, and do not make the member unhealthy.
+    /// Never set below feature level 9.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ProblemList Advisories { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

@@ -127,6 +127,18 @@ public static class ProblemCodes
     public const string Starting = "primary.starting";
     /// <summary>A subscription commits without waiting for the synchronous standbys.</summary>
     public const string Subscription = "sync.subscription";
+    /// <summary>The commits of a role or a database do not wait for a synchronous standby.</summary>
+    public const string NotWaiting = "sync.not-waiting";
+    /// <summary>A possible primary has other rules or settings than the leader.</summary>
+    public const string SettingsDiffer = "config.differs";
+    /// <summary>The operator's archive command replaces that of the backup repository.</summary>
+    public const string OwnArchiver = "archive.replaced";
+    /// <summary>Only some members show the managed certificate.</summary>
+    public const string MixedCertificates = "certificate.mixed";
+    /// <summary>A proxy lacks a member or a CA.</summary>
+    public const string ProxyOutdated = "proxy.outdated";
+    /// <summary>PgBouncer does not accept the agent as an administrator.</summary>
+    public const string PoolerLogin = "pooler.login";
     /// <summary>The primary cannot apply a new <c>synchronous_standby_names</c>.</summary>
     public const string SynchronousNames = "sync.not-applied";
     /// <summary>A note that was recorded below feature level 7.</summary>

@@ -25,4 +25,6 @@ internal enum CommandTag : byte
     IssueJoinToken, UseJoinToken,
     // Kinds of feature level 8.
     SetArchiveState = 160, ReportPromotedWithHistory, RegisterPeerWithSite, RecordBackup,
+    // Kinds of feature level 9.
+    ReportWitness = 176, SetProxy, RemoveProxy,
 }

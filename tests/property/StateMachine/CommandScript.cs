@@ -3,6 +3,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -158,7 +159,15 @@ public sealed class ScriptPlayer
         : State.FeatureLevel >= Operation.Level && Pick(12) == 0 ? OfOperation()
         : State.FeatureLevel >= FeatureLevels.ArchiveLevel && Pick(60) == 0 ? OfArchive()
         : State.FeatureLevel >= FeatureLevels.BackupsLevel && Pick(60) == 0 ? OfBackup()
-        : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken() : OfLeadership();
+        : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken()
+        : State.FeatureLevel >= ProxyRules.Level && Pick(30) == 0 ? OfSurroundings() : OfLeadership();
+
+    private Command OfSurroundings() => Pick(3) switch
+    {
+        0 => new SetProxy(new($"{Pick(2)}", 5000, 7000, (int)Pick(2), "db", ["a"], [])),
+        1 => new RemoveProxy($"{Pick(2)}"),
+        _ => new ReportWitness(AnyNode, ProblemList.Of(Pick(2) == 0 ? null : new MemberProblem("code", "message"))),
+    };
 
     private Command OfBackup() => State.Backups is not { } backups ? new PatchConfig("""{"backup": {"command": "tool"}}""", 0)
         : new RecordBackup(AnyVersion(backups.Version),

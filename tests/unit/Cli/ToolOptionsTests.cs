@@ -12,6 +12,7 @@ public sealed class ToolOptionsTests
     [InlineData("[global] # all|repo1-path=/r/|repo1-type=posix|[main]|pg1-path=/data|delta=y", "delta=y|repo1-path=/r|")]
     [InlineData("[global:backup]|process-max=8|[global]|process-max=2", "process-max=2|repo1-path=/r|[global:backup]|process-max=8|")]
     [InlineData("repo1-cipher-pass=\"a\" #b", "repo1-cipher-pass=\"a\" #b|repo1-cipher-type=aes-256-cbc|repo1-path=/r|")]
+    [InlineData("[main]|process-max=3|[global]|process-max=2|exclude=a|exclude=b", "exclude=a|exclude=b|process-max=3|repo1-path=/r|")]
     public void File_becomes_the_shared_options(string file, string expected) => Assert.Equal(expected, Read(file).Text.Replace('\n', '|'));
 
     [Theory]
@@ -20,6 +21,7 @@ public sealed class ToolOptionsTests
     [InlineData("[global:backup]|repo1-cipher-pass=hidden", "Line 2")]
     [InlineData("process-max=1|process-max=2", "Line 2")]
     [InlineData("process-max= # none", "Line 1")]
+    [InlineData("[global:restore]|db-exclude=app", "db-exclude")]
     [InlineData("pg1-host=other", "pg1-host")]
     [InlineData("repo1-path=/other", "repo1-path")]
     [InlineData("repo1-type=s3", "repo1-type")]

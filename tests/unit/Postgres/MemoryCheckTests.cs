@@ -1,4 +1,4 @@
-using Patroni.Raft.Postgres.Backups;
+using Patroni.Raft.Postgres.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

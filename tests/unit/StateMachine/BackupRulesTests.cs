@@ -129,6 +129,24 @@ public sealed class BackupRulesTests
     }
 
     [Fact]
+    public void Backup_with_damaged_pages_is_not_the_source_of_a_replica()
+    {
+        Run(BackupKind.Full, BackupCause.Setup);
+        Assert.True(BackupRules.CanCloneFromBackup(cluster.State));
+        Member primary = cluster.State.Members[cluster.State.Leader!.Value];
+        cluster.Accept(new TouchMember(primary.Name, primary.Report with { Problems = new([new(ProblemCodes.BackupChecksum, "damaged")]) }));
+        Assert.False(BackupRules.CanCloneFromBackup(cluster.State));
+    }
+
+    [Fact]
+    public void Stopped_cluster_starts_no_backup()
+    {
+        Assert.NotNull(Due);
+        cluster.Accept(new PatchConfig("""{"cluster_stopped": true}""", 0));
+        Assert.Null(Due);
+    }
+
+    [Fact]
     public void The_gap_problem_names_what_the_audit_found()
     {
         Record(new(BackupKind.Audit, BackupCause.Schedule, new("a"), BackupStatus.Unrestorable) { Detail = "segment 7" });

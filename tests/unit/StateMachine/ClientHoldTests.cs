@@ -123,6 +123,19 @@ public sealed class ClientHoldTests
     }
 
     [Fact]
+    public void Only_a_pooler_from_proxy_setup_is_resumed_during_the_promotion()
+    {
+        cluster.Accept(new SetProxy(new("p", 5000, 7000, 6432, "p", [], [])));
+        Hold();
+        StandbyServer standby = new(new(1), new(3000), new(3000), A, false, []);
+        Assert.Equal("", Due(Primary()));
+        cluster.Release(VacancyReason.Switchover, 2000, "b");
+        Assert.Equal("", Due(View(B, standby)));
+        cluster.Accept(cluster.Stand("b", 3000));
+        Assert.Equal((Pooler, ""), (Due(View(B, standby)), Due(View(C, standby))));
+    }
+
+    [Fact]
     public void When_the_log_falls_silent_every_node_lets_them_go_on_by_its_own_clock()
     {
         Hold();

@@ -150,6 +150,12 @@ public sealed class CommandTableTests
             Invalid,           Invalid,           Invalid),
         [typeof(UseJoinToken)] = new(_ => new UseJoinToken("hash", "claim", B),                                    Invalid,           Invalid,
             Invalid,           Invalid,           Invalid),
+        [typeof(ReportWitness)] = new(_ => new ReportWitness(B, default),                                          Accepted,          Accepted,
+            Accepted,          Accepted,          Accepted),
+        [typeof(SetProxy)] = new(_ => new SetProxy(new("host", 1, 2, 3, "name", ["b"], [])),                       Accepted,          Accepted,
+            Accepted,          Accepted,          Accepted),
+        [typeof(RemoveProxy)] = new(_ => new RemoveProxy("host"),                                                  Accepted,          Accepted,
+            Accepted,          Accepted,          Accepted),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
             Accepted,          IllegalTransition, IllegalTransition),
     };

@@ -159,6 +159,39 @@ public sealed class RehearsalTests
         Assert.True(RoutineProposals.Renews(view));
     }
 
+    [Fact]
+    public void Only_a_lasting_difference_from_the_leader_is_an_advisory()
+    {
+        Change(A, report => report with { TagsJson = MemberTags.WithDigests("{}", "pg_hba=1 ssl=2 archive_mode=3") });
+        Change(B, report => report with { TagsJson = MemberTags.WithDigests("{}", "pg_hba=9 ssl=2") });
+        Change(C, report => report with { TagsJson = MemberTags.WithDigests("""{"nofailover": true}""", "pg_hba=9") });
+
+        SettingsDifference first = SettingsDifference.Observe(null, cluster.State, B, 0)!;
+        Assert.Equal("pg_hba", first.Names);
+        Assert.Null(first.Advisory(1));
+        Assert.NotNull(SettingsDifference.Observe(first, cluster.State, B, 5)!.Advisory(SettingsDifference.GraceMs));
+        Assert.Null(SettingsDifference.Observe(null, cluster.State, C, 0));
+    }
+
+    [Fact]
+    public void Member_that_a_proxy_lacks_is_the_worse_candidate()
+    {
+        Change(C, report => report with { Host = "elsewhere" });
+        cluster.Accept(new SetProxy(new("proxy", 5000, 7000, 0, "proxy", [ProxyRules.AddressesOf(cluster.State.Members[B])], [])));
+        Assert.True(RehearsalRules.Handicap(cluster.State, C) > RehearsalRules.Handicap(cluster.State, B));
+    }
+
+    [Fact]
+    public void Members_with_equal_rules_take_turns_for_the_rewind_login()
+    {
+        IEnumerable<NodeName> In(int round) => RehearsalRules.RewindTargets(cluster.State.Members.Values, round).Select(one => one.Name);
+        Assert.Equal([A, B, C], In(0));
+        foreach ((NodeName name, string rules) in new[] { (A, "pg_hba=1"), (B, "pg_hba=1"), (C, "pg_hba=2") })
+            Change(name, report => report with { TagsJson = MemberTags.WithDigests("{}", rules) });
+        Assert.Equal([A, C], In(0));
+        Assert.Equal([B, C], In(1));
+    }
+
     private void Change(NodeName name, Func<MemberReport, MemberReport> change) =>
         cluster.Accept(new TouchMember(name, change(cluster.State.Members[name].Report)));
 

@@ -2,6 +2,24 @@
 
 let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], reports = {}, backups = null;
 
+/** The key "raft" of each member's own status. Empty for a member that this browser cannot reach. */
+const ownStatus = new Map();
+
+function readOwnStatus(peers) {
+  for (const [name, peer] of Object.entries(peers)) {
+    if (peer.kind === 'witness') continue;
+    status(name === seen.self ? at : urlOf(peer)).then(found => found.raft, () => ({})).then(raft => ownStatus.set(name, raft));
+  }
+}
+
+/** Only the primary knows the contents of the repository. */
+async function readBackups({ peers, leader }) {
+  const own = await read('backups');
+  return !own.enabled || own.repository || !peers[leader] ? own : read('backups', { base: urlOf(peers[leader]) }).catch(() => own);
+}
+
+const utcTime = unixMs => `${new Date(unixMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+
 function storedBackups(stored) {
   const newest = stored.slice(-3).reverse().map(one => `${one.label} (${bytes(one.stored_bytes)})`);
   const total = stored.reduce((sum, one) => sum + one.stored_bytes, 0);
@@ -29,7 +47,8 @@ async function look() {
     [name, reports[name]?.index === raft.last_touch_index ? reports[name] : { index: raft.last_touch_index, seen: performance.now() }]));
   // Neither holds up the picture.
   if (turns % 5 === 0) readTrend().catch(() => {});
-  if (turns % 5 === 0) read('backups').then(found => { backups = found; }, () => { backups = null; });
+  if (turns % 5 === 0) readBackups(state).then(found => { backups = found; }, () => { backups = null; });
+  if (turns % 5 === 1) readOwnStatus(state.peers);
   const askedAt = performance.now();
   // An answer from before a member fell silent does not show that its agent still responds.
   const silent = seen.cluster?.members.filter(one => isSilent(one, seen)).map(one => one.name) ?? [];
@@ -101,15 +120,17 @@ const conditionText = one =>
 function showNotices({ cluster, explain }) {
   const waiting = cluster.members.filter(one => one.pending_restart).map(one => one.name), planned = cluster.scheduled_switchover;
   const operation = cluster.raft?.operation;
+  const address = cluster.members.map(one => ownStatus.get(one.name)?.client_address).find(Boolean);
   show(byId('notices'),
     (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
     otherConditions(cluster).map(one => el(conditionTag(one), { 'data-key': conditionKey(one) }, conditionText(one))),
+    address && el('p.notice', { 'data-key': 'address' }, `Address for applications: ${address}`),
     explain.sites && el(explain.sites.every(one => one.survives) ? 'ul.notice' : 'ul.notice.warn', { 'data-key': 'sites' },
       explain.sites.map(one => el('li', null, `${one.message[0].toUpperCase()}${one.message.slice(1)}.`))),
     (backups?.enabled || !!backups?.problems.length) && el(backups.problems.length ? 'ul.notice.warn' : 'ul.notice', { 'data-key': 'backups' },
       [backups.summary, ...(backups.repository?.window ?? []).map(one =>
-        `recovery window: ${new Date(one.start_unix_ms).toLocaleString()} to ${new Date(one.end_unix_ms).toLocaleString()}`),
+        `recovery window: ${utcTime(one.start_unix_ms)} to ${utcTime(one.end_unix_ms)}`),
       ...backups.repository?.backups.length ? [storedBackups(backups.repository.backups)] : [],
       ...backups.problems.map(one => one.message), ...backups.runs.filter(one => !one.ended_unix_ms).map(one => one.message)]
         .map(text => el('li', null, text[0].toUpperCase() + text.slice(1)))),

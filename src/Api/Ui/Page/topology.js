@@ -65,12 +65,18 @@ function card(member, upstream, { lease, phase, takeover, reached, silent }) {
   el('h3', null, el('button', { 'data-do': 'node', 'data-name': member.name }, member.name), el('span.role', null, isLeader(member) && phase !== 'led' ? 'being promoted' : roles[member.role] ?? member.role)),
   el('p', null, absent ? `absent since ${clock(Date.parse(member.raft.absent_since))}` : silent && member.state !== 'unknown' ? `not reporting; last state: ${member.state}` : member.state, member.timeline && ` · timeline ${member.timeline}`),
   el('p.dim', null, member.host && `${member.host}:${member.port ?? ''}`, member.site && ` · ${member.site}`, member.raft?.voter === false && ' · non-voter'),
+  !absent && usageLine(ownStatus.get(member.name) ?? {}),
   isLeader(member) && lease && leaseBar(lease),
   absent && el('p.note', null, silence[reached]),
   member.state === 'streaming' && member.raft?.voter !== false && takeover && !takeover.fit && el('p.note', null, `cannot take over: ${takeover.reason}`),
   ordersOf(member).map(text => el('p.note', null, text)),
   job && el('p.note', null, job), problemsOf(member).map(problem => el('p.note', null, problemText(problem))),
   member.pending_restart && el('p.note', null, 'restart pending'));
+}
+
+function usageLine({ free_bytes: free, connections, max_connections: most }) {
+  const parts = [free !== undefined && `${bytes(free)} free`, most && `${connections} of ${most} connections`].filter(Boolean);
+  return parts.length > 0 && el('p.dim', { 'data-usage': '' }, parts.join(' · '));
 }
 
 /** Counted from the moment at which this page saw the renewal, as every node does it: no two clocks are compared. */

@@ -1,0 +1,41 @@
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.Api.Contracts;
+
+/// <summary>What a <see cref="ProxyRequest"/> asks for.</summary>
+public enum ProxyStep
+{
+    /// <summary>Describes the cluster, and changes nothing.</summary>
+    Describe,
+    /// <summary>Also registers the proxy, and returns its secrets.</summary>
+    Register,
+    /// <summary>Forgets the proxy.</summary>
+    Remove,
+}
+
+/// <summary>The request of <c>proxy setup</c> and <c>proxy remove</c>. See <see cref="ProxyHost"/> for most values.</summary>
+public sealed record ProxyRequest(
+    ProxyStep Step, string Address, int Port = 0, int StatusPort = 0, int PoolerPort = 0, string? Endpoint = null,
+    bool InAllDatabases = false);
+
+/// <summary>The answer to a <see cref="ProxyRequest"/>.</summary>
+/// <param name="Host">The proxy as the cluster records it.</param>
+/// <param name="Members">The members with PostgreSQL.</param>
+/// <param name="Roots">The CAs of managed TLS; empty without it.</param>
+/// <param name="RequiresTls">Whether PostgreSQL rejects logins without TLS.</param>
+/// <param name="HasOwnCertificate">Whether PostgreSQL shows a certificate of the operator on some member.</param>
+/// <param name="IsStandbyCluster">Whether the cluster has no primary by design.</param>
+/// <param name="Database">The database in which PgBouncer can always look up roles.</param>
+/// <param name="Secrets">Only after the registration.</param>
+public sealed record ProxyReply(
+    ProxyHost Host, IReadOnlyList<ProxyMember> Members, string Roots, bool RequiresTls, bool HasOwnCertificate,
+    bool IsStandbyCluster, string Database, ProxyLogin? Secrets = null);
+
+/// <summary>A member, the address of its PostgreSQL, and its REST API.</summary>
+public sealed record ProxyMember(string Name, string Host, int Port, string ApiUrl);
+
+/// <summary>The secrets of one proxy.</summary>
+/// <param name="Password">For its role, for PgBouncer's console, and in place of a token when the command is repeated.</param>
+/// <param name="Fingerprint">Of the group's key that belongs to the password.</param>
+/// <param name="Certificate">PgBouncer's certificate and key.</param>
+public sealed record ProxyLogin(string Password, string Fingerprint, string? Certificate = null);

@@ -1,0 +1,127 @@
+using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.Api.Http;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Tls;
+
+namespace Patroni.Raft.Api.Endpoints;
+
+/// <summary>Serves one request of <c>proxy setup</c> or <c>proxy remove</c>. Only the leader makes changes, because it creates the role.</summary>
+internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinChannel channel, Enrollment enrollment)
+{
+    /// <summary>Nothing on a proxy host renews the certificate, so it ends with its CA.</summary>
+    private static readonly TimeSpan Lifetime = TimeSpan.FromDays(100 * 365);
+
+    private readonly ProxyRequest request = enrollment.Proxy!;
+    private readonly RaftSecurity security = JoinTokenEndpoints.SecurityOf(api);
+    private readonly ILocalNode node = (ILocalNode)api.Node;
+    private readonly TlsState? tls = api.Options.ManagedTls?.State;
+
+    public async Task AnswerAsync()
+    {
+        ClusterState state = await api.ReadAsync(context.RequestAborted);
+        if (await WhyRefusedAsync(state) is var (status, refusal))
+        {
+            await Reply.Text(context, status, refusal);
+            return;
+        }
+
+        ProxyReply reply = Describe(state);
+        if (request.Step == ProxyStep.Register) reply = reply with { Secrets = SecretsOf(reply.Host) };
+        if (request.Step != ProxyStep.Describe)
+        {
+            if (await ChangeRoleAsync(state, reply.Secrets) is { } error)
+            {
+                await Reply.Text(context, 409, $"The role of PgBouncer cannot be changed: {error}. Remove the cause, and repeat the command.");
+                return;
+            }
+            await api.Node.ProposeAsync(reply.Secrets is null ? new RemoveProxy(request.Address) : new SetProxy(reply.Host),
+                new("proxy", "", $"{context.Connection.RemoteIpAddress}", ""), api.Options.LogTimeout, context.RequestAborted);
+        }
+        await Reply.Json(context, new EnrollmentResponse(channel.Seal(ApiJson.ToBytes(new EnrollmentResult(Proxy: reply)))));
+    }
+
+    private async Task<(int Status, string Text)?> WhyRefusedAsync(ClusterState state)
+    {
+        if (!TlsSettings.IsName(request.Address) || (request.Endpoint is { } name && !TlsSettings.IsName(name)))
+            return (400, $"The address and the endpoint must each be {TlsSettings.NameRule}.");
+        int[] ports = [request.Port, request.StatusPort, request.PoolerPort];
+        if (!Enum.IsDefined(request.Step) || ports.Any(static port => port is < 0 or > ushort.MaxValue))
+            return (400, "The request has an invalid step or port.");
+        if (state.FeatureLevel < ProxyRules.Level)
+            return (409, $"Proxies need feature level {ProxyRules.Level}. Upgrade every agent.");
+        if (node.Postgres is null) return (503, $"{node.Configuration.Name} is a witness.");
+        if (request.Step != ProxyStep.Describe && (state.Leader != node.Configuration.Name || state.Leadership is not Led))
+            return (503, $"{node.Configuration.Name} is not the leader.");
+
+        ProxyHost? known = ProxyRules.Find(state, request.Address);
+        if (request.Step == ProxyStep.Remove && known is null)
+        {
+            IEnumerable<string> all = (state.Proxies ?? []).Select(static proxy => proxy.Address).DefaultIfEmpty("none");
+            return (404, $"The cluster has no proxy at {request.Address}. Its proxies are: {string.Join(", ", all)}.");
+        }
+        if (request.PoolerPort != 0 && state.IsStandbyCluster)
+            return (409, "A standby cluster cannot create the role of PgBouncer. Add --pgbouncer after the promotion.");
+        if (known is null && state.Proxies?.Length >= ProxyRules.Capacity)
+            return (409, $"The cluster has {ProxyRules.Capacity} proxies, which is the limit. Run 'patroni-raft proxy remove ADDRESS'.");
+        return await WhyNotAuthorizedAsync(known) is { } denied ? (403, denied) : null;
+    }
+
+    private async Task<string?> WhyNotAuthorizedAsync(ProxyHost? known)
+    {
+        if (ProxySecrets.Include(ProxySecrets.OfOperator(security), enrollment.Secret)) return null;
+        if (ProxySecrets.Include(ProxySecrets.OfProxy(security, request.Address), enrollment.Secret))
+        {
+            // With a free choice of the endpoint, a proxy could get a certificate for any name.
+            string? cause = known is null ? "This proxy was removed from the cluster"
+                : (request.Endpoint ?? known.Endpoint) != known.Endpoint ? "The endpoint changes"
+                : null;
+            return cause is null ? null
+                : $"{cause}, so you need a token. Run 'patroni-raft token' on a member, and add the token to the command.";
+        }
+
+        InspectionRequest? onlyChecks = request.Step == ProxyStep.Describe ? new() : null;
+        return await JoinTokenEndpoints.WhyRefusedAsync(context, api, enrollment with { Inspection = onlyChecks, Name = $"proxy {request.Address}" });
+    }
+
+    private ProxyReply Describe(ClusterState state)
+    {
+        Member[] members = [.. ProxyRules.Servers(state)];
+        string endpoint = request.Endpoint ?? ProxyRules.Find(state, request.Address)?.Endpoint
+            ?? SettingReader.Text(node.Configuration.Document.Find("tls.endpoint"))?.ToLowerInvariant() ?? request.Address;
+        string?[] authorities = [tls?.Signer.Certificate, tls?.Next?.Certificate, tls?.Previous];
+        return new(
+            new(request.Address, request.Port, request.StatusPort, request.PoolerPort, endpoint,
+                [.. members.Select(ProxyRules.AddressesOf)], [.. authorities.OfType<string>().Select(ProxyRules.DigestOf)]),
+            [.. members.Select(static one => new ProxyMember(one.Name.Value, one.Report.Host, one.Report.Port, one.Report.ApiUrl))],
+            tls?.Roots() ?? "", tls?.Mode == TlsMode.Required, members.Any(static one => one.Report.HasOwnCertificate),
+            state.IsStandbyCluster, node.Postgres!.Database);
+    }
+
+    private ProxyLogin SecretsOf(ProxyHost proxy)
+    {
+        string[] names = [.. new[] { proxy.Address, proxy.Endpoint, "localhost", "127.0.0.1", "::1" }.Distinct()];
+        return new(ProxySecrets.OfProxy(security, proxy.Address)[0], JoinChannel.Fingerprint(JoinChannel.GroupKeys(security).First()),
+            proxy.PoolerPort == 0 || tls is null ? null : CertificateIssuer.Issue(tls.Signer, new(names, Lifetime), DateTimeOffset.UtcNow));
+    }
+
+    private async Task<string?> ChangeRoleAsync(ClusterState state, ProxyLogin? login)
+    {
+        string role = PoolerRoles.NameOf(node.Configuration.Scope, request.Address);
+        if (login is not null && request.PoolerPort != 0)
+            return await PoolerRoles.CreateAsync(node.Postgres!, role, login.Password, request.InAllDatabases, context.RequestAborted);
+        return ProxyRules.Find(state, request.Address) is { PoolerPort: not 0 } && !state.IsStandbyCluster
+            ? await PoolerRoles.DropAsync(node.Postgres!, role, context.RequestAborted)
+            : null;
+    }
+}

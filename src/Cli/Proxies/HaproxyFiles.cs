@@ -1,0 +1,185 @@
+using System.Net.Sockets;
+using System.Text.RegularExpressions;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Cli.Proxies;
+
+/// <summary>Renders the configuration of HAProxy for one cluster. All names begin with the cluster's, so clusters can share a host.</summary>
+internal sealed partial class HaproxyFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster)
+{
+    private readonly string prefix = NameOf(scope);
+
+    public string ConfigurationFile => Path.Combine(directory, $"{prefix}.cfg");
+
+    private string ScriptFile => Path.Combine(directory, $"{prefix}.lua");
+
+    private string RootsFile => Path.Combine(directory, $"{prefix}-ca.crt");
+
+    private string CheckSocket => $"abns@patroni-raft-{plan.Port}";
+
+    /// <summary>A name that is safe in a configuration and as a file name.</summary>
+    public static string NameOf(string text) => Unsafe().IsMatch(text) ? $"{Unsafe().Replace(text, "_")}-{StableHash.Of(text):x8}" : text;
+
+    /// <summary>The configuration is last, so that it never appears without the files that it names.</summary>
+    public GeneratedFile[] Render() =>
+    [
+        new(RootsFile, cluster.Roots + plan.OwnRoots),
+        new(ScriptFile, Script(), "--"),
+        new(ConfigurationFile, string.Join("\n\n", Clients(), Status(), Checks(), ForEach(Agent, "\n\n")) + "\n"),
+    ];
+
+    private static string Bind(int port) => Socket.OSSupportsIPv6 ? $"bind :::{port} v4v6" : $"bind :{port}";
+
+    private static string Server(string name, string host, int port) => TlsSettings.IsName(host)
+        ? $"server {name} {host}:{port}"
+        : throw new CliException($"The member {name} has an invalid host name. Correct its connect_address.");
+
+    private string Script() => $$"""
+        local function has_primary(fetches)
+            return fetches:nbsrv("{{prefix}}-is-primary") == 1
+        end
+
+        -- Sends a line when there is a primary, or after 30 s.
+        core.register_service("{{prefix}}-signal-primary", "tcp", function(applet)
+            local deadline = core.now().sec + 30
+            while not has_primary(applet.f) and core.now().sec < deadline do
+                core.msleep(10)
+            end
+            applet:send("\n")
+        end)
+
+        -- Holds a new connection. The action does not sleep itself, because a busy HAProxy 2.6 can lose an action's timer.
+        core.register_action("{{prefix}}-await-primary", { "tcp-req" }, function(txn)
+            if has_primary(txn.f) then return end
+            local socket = core.tcp()
+            socket:settimeout(32)
+            if socket:connect("{{CheckSocket}}-signal") then socket:receive() end
+            socket:close()
+        end)
+
+        """;
+
+    private string Clients() => $$"""
+        global
+            lua-load '{{ScriptFile}}'
+
+        defaults
+            mode tcp
+            retries 0
+            timeout connect 2s
+            timeout check 3s
+            # PostgreSQL limits sessions. Keepalives find the lost hosts.
+            timeout client 24d
+            timeout server 24d
+            timeout client-fin 30s
+            option tcpka
+            clitcpka-idle 60s
+            srvtcpka-idle 5s
+            srvtcpka-intvl 5s
+            srvtcpka-cnt 4
+            default-server init-addr libc,none
+
+        listen {{prefix}}-primary
+            {{Bind(plan.Port)}}
+            maxconn 10000
+            tcp-request inspect-delay 35s
+            tcp-request content lua.{{prefix}}-await-primary
+            # Only use-server routes connections. The state of a server decides when its sessions are closed.
+            option persist
+            default-server weight 0 on-marked-down shutdown-sessions
+            {{ForEach((name, _) => $"use-server {name} if {IsPrimary(name)}")}}
+            {{ForEach((name, member) => $"{Server(name, member.Host, member.Port)} track {prefix}-not-replaced/{name}")}}
+
+        frontend {{prefix}}-signal
+            bind {{CheckSocket}}-signal
+            tcp-request content use-service lua.{{prefix}}-signal-primary
+
+        listen {{prefix}}-replicas
+            {{Bind(plan.ReplicaPort)}}
+            maxconn 10000
+            balance leastconn
+            retries 2
+            option redispatch 1
+            default-server on-marked-down shutdown-sessions
+            {{ForEach((name, member) => $"{Server(name, member.Host, member.Port)} track {prefix}-is-replica/{name}")}}
+        """;
+
+    private string Status()
+    {
+        string answer = $"content-type text/plain string {cluster.Host.Version()}";
+        string pools = plan.PoolerPort == 0 ? "" : $" {{ nbsrv({prefix}-pooler) gt 0 }}";
+        string pooler = plan.PoolerPort == 0 ? "" : $"\n\nbackend {prefix}-pooler\n    server pgbouncer 127.0.0.1:{plan.PoolerPort} check";
+        return $$"""
+            # /ready is for a load balancer in front of this proxy, and also passes during a leader change.
+            frontend {{prefix}}-status
+                mode http
+                {{Bind(plan.StatusPort)}}
+                maxconn 100
+                timeout client 5s
+                timeout http-request 5s
+                acl has_member nbsrv({{prefix}}-is-primary) gt 0
+                acl has_member nbsrv({{prefix}}-is-replica) gt 0
+                http-request return status 200 {{answer}} if { path /ready } has_member{{pools}}
+                http-request return status 200 {{answer}} if { path /primary } { nbsrv({{prefix}}-is-primary) eq 1 }
+                http-request return status 503 {{answer}}{{pooler}}
+            """;
+    }
+
+    private string Checks() => $$"""
+        # An agent delays its answer for up to 1 s while its role stays the same, so a change arrives at once.
+        {{Check("is-primary", "inter 25ms fall 1")}}
+
+        # Sessions end when another member is the primary. They survive a restart of the primary's agent.
+        {{Check("not-replaced", "inter 250ms fastinter 50ms fall 3")}}
+
+        # A replica is taken out after 5 s, which is longer than a restart of its agent.
+        {{Check("is-replica", "inter 1s fall 6")}}
+
+        # All checks pass through this frontend, which keeps the connections to the agents open.
+        frontend {{prefix}}-checks
+            mode http
+            bind {{CheckSocket}}
+            timeout client 5s
+            {{ForEach((name, _) => $"http-request return status 200 if {{ path /not-replaced/{name} }} {IsPrimary(name)}")}}
+            http-request return status 503 if { path_beg /not-replaced/ } { nbsrv({{prefix}}-is-primary) gt 0 }
+            http-request return status 200 if { path_beg /not-replaced/ }
+            {{ForEach((name, _) => $"use_backend {prefix}-agent-{name} if METH_OPTIONS {{ path /is-primary/{name} /is-replica/{name} }}")}}
+        """;
+
+    private string Check(string question, string timing) => $"""
+        backend {prefix}-{question}
+            option httpchk
+            http-check send meth OPTIONS uri-lf /{question}/%[srv_name] ver HTTP/1.1 hdr Host localhost
+            http-check expect status 200
+            default-server check {timing} rise 1
+            {ForEach((name, _) => $"server {name} {CheckSocket}")}
+        """;
+
+    private string Agent(string name, ProxyMember member)
+    {
+        var api = new Uri(member.ApiUrl);
+        // HAProxy compares only DNS names. Managed certificates also list their IP addresses as such.
+        string host = plan.OwnRoots.Length > 0 && api.HostNameType != UriHostNameType.Dns ? "" : $" verifyhost {api.IdnHost}";
+        string tls = api.Scheme == Uri.UriSchemeHttps ? $" ssl verify required ca-file '{RootsFile}'{host}" : "";
+        return $$"""
+            backend {{prefix}}-agent-{{name}}
+                mode http
+                timeout server 3s
+                http-reuse always
+                http-request set-uri /replica?lag=16MB if { path_beg /is-replica/ }
+                http-request set-uri /primary?wait_while=200 if { path_beg /is-primary/ } {{IsPrimary(name)}}
+                http-request set-uri /primary?wait_while=503 if { path_beg /is-primary/ }
+                {{Server(name, api.IdnHost, api.Port)}}{{tls}}
+            """;
+    }
+
+    private string IsPrimary(string name) => $"{{ srv_is_up({prefix}-is-primary/{name}) }}";
+
+    private string ForEach(Func<string, ProxyMember, string> render, string separator = "\n    ") =>
+        string.Join(separator, cluster.Members.Select(member => render(NameOf(member.Name), member)));
+
+    [GeneratedRegex("[^A-Za-z0-9_.-]|^[.]")]
+    private static partial Regex Unsafe();
+}

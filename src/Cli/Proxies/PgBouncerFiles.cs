@@ -1,0 +1,87 @@
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Cli.Proxies;
+
+/// <summary>Renders the configuration of a PgBouncer that passes all databases to the local HAProxy.</summary>
+internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster, Version version)
+{
+    /// <summary>The first version in which <c>auth_dbname</c> and prepared statements work with these files.</summary>
+    public static readonly Version Modern = new(1, 21);
+
+    private readonly string role = PoolerRoles.NameOf(scope, plan.Address);
+
+    public string ConfigurationFile => Path.Combine(directory, "pgbouncer.ini");
+
+    /// <summary>The operator's settings. The file is created once, and never changed.</summary>
+    public string LocalFile => Path.Combine(directory, "local.ini");
+
+    private string UsersFile => Path.Combine(directory, "userlist.txt");
+
+    private string CertificateFile => Path.Combine(directory, "pgbouncer.pem");
+
+    private string RootsFile => Path.Combine(directory, "ca.crt");
+
+    private string ServerMode => cluster switch
+    {
+        { Roots.Length: > 0, HasOwnCertificate: false } => "verify-full",
+        // The operator's certificates need not contain the address of this HAProxy.
+        _ when plan.OwnRoots.Length > 0 => "verify-ca",
+        { RequiresTls: true } => "require",
+        _ => "prefer",
+    };
+
+    public GeneratedFile[] Render() =>
+    [
+        new(RootsFile, cluster.Roots + plan.OwnRoots),
+        new(CertificateFile, cluster.Secrets?.Certificate ?? "", IsSecret: true),
+        new(UsersFile, $"\"{role}\" \"{cluster.Secrets?.Password}\"\n", ";", IsSecret: true),
+        new(ConfigurationFile, string.Join('\n', Lines()) + "\n", ";"),
+    ];
+
+    /// <exception cref="CliException">The operator's file would turn off the authentication query and TLS.</exception>
+    public void RequireUsableLocalFile()
+    {
+        if (DurableFile.TryRead(LocalFile)?.Split('\n', StringSplitOptions.TrimEntries).Contains("[pgbouncer]") == true)
+            throw new CliException($"Remove the line [pgbouncer] from {LocalFile}, because it resets all generated settings.");
+    }
+
+    private IEnumerable<string> Lines()
+    {
+        string server = $"host=127.0.0.1 port={plan.Port}";
+        yield return $"[databases]\n* = {server}";
+        if (version >= Modern) yield return $"patroni_raft_auth = {server} dbname='{cluster.Database.Replace("'", "''")}'";
+        yield return $"""
+
+            [pgbouncer]
+            listen_addr = *
+            listen_port = {plan.PoolerPort}
+            unix_socket_dir =
+            auth_type = scram-sha-256
+            auth_file = {UsersFile}
+            auth_user = {role}
+            auth_query = {PoolerRoles.Query}
+            admin_users = {role}
+            ; A switchover pauses the clients between two transactions.
+            pool_mode = transaction
+            max_client_conn = 5000
+            default_pool_size = 20
+            ; HAProxy holds a new connection for up to 30 s while there is no primary.
+            server_connect_timeout = 35
+            server_login_retry = 0.5
+            ignore_startup_parameters = extra_float_digits
+            log_connections = 0
+            log_disconnections = 0
+            server_tls_sslmode = {ServerMode}
+            """;
+        if (ServerMode is "verify-full" or "verify-ca") yield return $"server_tls_ca_file = {RootsFile}";
+        if (cluster.Roots.Length > 0)
+        {
+            yield return $"client_tls_sslmode = {(cluster.RequiresTls ? "require" : "prefer")}";
+            yield return $"client_tls_cert_file = {CertificateFile}\nclient_tls_key_file = {CertificateFile}";
+        }
+        if (version >= Modern) yield return "auth_dbname = patroni_raft_auth\nmax_prepared_statements = 200";
+        yield return $"%include {LocalFile}";
+    }
+}

@@ -1,0 +1,44 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Patroni.Raft.Linux;
+
+namespace Patroni.Raft.Cli.Proxies;
+
+/// <summary>The choices of <c>proxy setup</c>. They are stored, so that the command can be repeated without arguments.</summary>
+/// <param name="Address">The address under which the members reach this host.</param>
+/// <param name="Port">HAProxy's port for the primary.</param>
+/// <param name="ReplicaPort">HAProxy's port for the replicas.</param>
+/// <param name="StatusPort">HAProxy's port for health checks.</param>
+/// <param name="PoolerPort">The port of PgBouncer, or 0.</param>
+/// <param name="OwnRoots">The CAs of the operator's own certificates, as PEM.</param>
+/// <param name="Token">The password of this proxy, in the form of a join token. Empty on a member.</param>
+/// <param name="Members">The REST APIs of the members.</param>
+internal sealed record ProxyPlan(
+    string Address = "", int Port = 5000, int ReplicaPort = 5001, int StatusPort = 7000, int PoolerPort = 0,
+    string OwnRoots = "", string Token = "", IReadOnlyList<Uri>? Members = null)
+{
+    public const string Suffix = ".proxy.json";
+
+    /// <summary>The stored plans in a directory of <c>--directory</c>, or else in the usual one.</summary>
+    public static string[] FilesIn(string? directory) =>
+        Directory.Exists(directory ??= ProxyService.Haproxy.Directory) ? Directory.GetFiles(directory, "*" + Suffix) : [];
+
+    /// <summary>Null if the file is missing or damaged.</summary>
+    public static ProxyPlan? Load(string path)
+    {
+        try
+        {
+            return DurableFile.TryRead(path) is { } text ? JsonSerializer.Deserialize(text, ProxyJson.Default.ProxyPlan) : null;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+
+    public void Save(string path) => DurableFile.Write(path, JsonSerializer.Serialize(this, ProxyJson.Default.ProxyPlan));
+}
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, RespectNullableAnnotations = true)]
+[JsonSerializable(typeof(ProxyPlan))]
+internal sealed partial class ProxyJson : JsonSerializerContext;

@@ -1,0 +1,108 @@
+using Npgsql;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Status;
+
+/// <summary>The role and the function with which PgBouncer looks up the password hashes of the application's roles.</summary>
+public static class PoolerRoles
+{
+    /// <summary>PgBouncer's <c>auth_query</c>.</summary>
+    public const string Query = "SELECT * FROM patroni_raft.pooler_login($1)";
+
+    private const string Group = "patroni_raft_proxies";
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
+
+    /// <summary>The role of one proxy. A copy of the cluster under another name has other roles.</summary>
+    public static string NameOf(string scope, string address) => $"patroni_raft_proxy_{StableHash.Of($"{scope} {address}"):x8}";
+
+    /// <summary>Creates or updates the role and the function on the primary. Returns the error, or null.</summary>
+    /// <param name="settings">The instance.</param>
+    /// <param name="role">The role of the proxy.</param>
+    /// <param name="password">Its password.</param>
+    /// <param name="inAllDatabases">Whether PgBouncer is too old to run its query in one fixed database.</param>
+    /// <param name="cancellation">Ends the work.</param>
+    public static Task<string?> CreateAsync(
+        PostgresSettings settings, string role, string password, bool inAllDatabases, CancellationToken cancellation) =>
+        RunAsync(settings, async connection =>
+        {
+            await Users.EnsureAsync(connection, new() { Username = Group }, "NOLOGIN", cancellation);
+            await Users.EnsureAsync(connection, new() { Username = role, Password = password }, "LOGIN", cancellation);
+            await Users.ExecuteAsync(connection, $"GRANT {Group} TO {Users.Identifier(role)}", cancellation);
+
+            foreach (string database in inAllDatabases ? await ListDatabasesAsync(connection, cancellation) : [settings.Database])
+            {
+                PostgresSettings target = settings with { Database = database };
+                if (await RunAsync(target, other => CreateFunctionAsync(other, target, cancellation), cancellation) is { } error)
+                    return $"in the database {database}: {error}";
+            }
+            return null;
+        }, cancellation);
+
+    /// <summary>Drops the role of a proxy. Returns the error, or null.</summary>
+    public static Task<string?> DropAsync(PostgresSettings settings, string role, CancellationToken cancellation) =>
+        RunAsync(settings, async connection =>
+        {
+            await Users.ExecuteAsync(connection, $"DROP ROLE IF EXISTS {Users.Identifier(role)}", cancellation);
+            return null;
+        }, cancellation);
+
+    private static async Task<List<string>> ListDatabasesAsync(NpgsqlConnection connection, CancellationToken cancellation)
+    {
+        await using NpgsqlCommand list = new("SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2", connection);
+        await using NpgsqlDataReader reader = await list.ExecuteReaderAsync(cancellation);
+        List<string> names = [];
+        while (await reader.ReadAsync(cancellation)) names.Add(reader.GetString(0));
+        return names;
+    }
+
+    private static async Task<string?> CreateFunctionAsync(
+        NpgsqlConnection connection, PostgresSettings settings, CancellationToken cancellation)
+    {
+        await Users.ExecuteAsync(connection, "CREATE SCHEMA IF NOT EXISTS patroni_raft", cancellation);
+        // The owner of the schema could replace the function, and so choose the passwords that PgBouncer accepts.
+        await using NpgsqlCommand isTrusted = new(
+            "SELECT rolsuper FROM pg_namespace n JOIN pg_roles r ON r.oid = n.nspowner WHERE nspname = 'patroni_raft'", connection);
+        if (await isTrusted.ExecuteScalarAsync(cancellation) is not true)
+            return "the schema patroni_raft does not belong to a superuser; drop or rename that schema";
+
+        // The last condition matters if default privileges or a broad GRANT let other roles call the function.
+        string lookup = $"""
+            SELECT rolname::text, rolpassword FROM pg_authid
+            WHERE rolname = $1 AND rolcanlogin AND NOT rolsuper AND NOT rolreplication AND rolname !~ '^patroni_raft_'
+              AND rolname <> {Users.Literal(settings.RewindCredentials.Username)} AND coalesce(rolvaliduntil > now(), true)
+              AND pg_has_role(session_user, '{Group}', 'member')
+            """;
+        string[] statements =
+        [
+            "BEGIN",
+            "CREATE OR REPLACE FUNCTION patroni_raft.pooler_login(text) RETURNS TABLE (username text, password text) "
+                + $"LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS {Users.Literal(lookup)}",
+            "REVOKE ALL ON FUNCTION patroni_raft.pooler_login(text) FROM PUBLIC",
+            $"GRANT EXECUTE ON FUNCTION patroni_raft.pooler_login(text) TO {Group}",
+            $"GRANT USAGE ON SCHEMA patroni_raft TO {Group}",
+            $"GRANT CONNECT ON DATABASE {Users.Identifier(settings.Database)} TO {Group}",
+            "COMMIT",
+        ];
+        foreach (string statement in statements) await Users.ExecuteAsync(connection, statement, cancellation);
+        return null;
+    }
+
+    private static async Task<string?> RunAsync(
+        PostgresSettings settings, Func<NpgsqlConnection, Task<string?>> work, CancellationToken cancellation)
+    {
+        try
+        {
+            await using LocalServer server = LocalServer.Of(settings, Limit);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            await Users.ExecuteAsync(connection, Users.Silence, cancellation);
+            await Users.ExecuteAsync(connection, """
+                SELECT set_config('password_encryption', 'scram-sha-256', false), set_config('default_transaction_read_only', 'off', false)
+                """, cancellation);
+            return await work(connection);
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        {
+            return ErrorText.Of(error);
+        }
+    }
+}
