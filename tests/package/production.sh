@@ -114,6 +114,7 @@ test_production() {
   held 'the production setup runs as printed' follow production.md 'Create the cluster'
   if [ "$failed" = "$before" ]; then
     held 'doctor has no warning' doctor_has_no_warning
+    held 'the REST API answers on localhost' on node2 'curl -sf http://localhost:8008/health'
     held 'a client connects to the virtual IP with verify-full' connects
     walk_the_manual
     held 'doctor warns about a disabled unit' doctor_sees_a_disabled_unit

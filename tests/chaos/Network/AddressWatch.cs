@@ -81,6 +81,7 @@ internal sealed class AddressWatch : IDisposable
 
     public void Dispose()
     {
+        if (disposed) return;
         disposed = true;
         thread.Join();
         foreach (int socket in sockets) _ = close(socket);

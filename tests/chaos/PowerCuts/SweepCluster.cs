@@ -19,6 +19,8 @@ internal sealed class SweepCluster : IAsyncDisposable
     public SweepCluster()
     {
         FlushGate.Install(Hosts);
+        // These clusters have no virtual IP, and the watch is expensive.
+        Hosts.Addresses.Dispose();
         foreach (ChaosNode node in Hosts.Nodes) node.ClusterFile = Path.Combine(node.RaftDisk.Path, "node.yml");
     }
 

@@ -21,7 +21,7 @@ public sealed class DamagedRepositoryTests
         await cluster.RefusedAsync(segment, "backup", "verify", "-c", a.File);
         await a.SucceedsAsync("full", "gap");
 
-        File.Delete(BackupSteps.Stored(repository, segment = await a.ArchiveRowAsync()));
+        await File.WriteAllBytesAsync(BackupSteps.Stored(repository, segment = await a.ArchiveRowAsync()), []);
         Assert.Contains($"the archive lacks WAL {segment}", await cluster.WarningsAsync(a));
         await a.SucceedsAsync("full", "gap");
 

@@ -53,6 +53,13 @@ public sealed class RecoveryWindowTests
         Assert.Equal(2, listed["window"]!.AsArray().Count);
         JsonNode window = listed["window"]![0]!;
         Assert.Equal((long)listed["backups"]![0]!["ended_unix_ms"]! + 1000, (long)window["start_unix_ms"]!);
+
+        // pgBackRest still lists a backup that a cleaner has deleted, and the differential backup that needs it.
+        string oldest = $"{repository}/backup/main/{listed["backups"]![0]!["label"]}";
+        Directory.Move(oldest, $"{cluster.Root}/deleted");
+        JsonNode rest = await cluster.ListAsync(a);
+        Assert.Equal((long)Assert.Single(rest["backups"]!.AsArray())!["ended_unix_ms"]! + 1000, (long)rest["window"]![0]!["start_unix_ms"]!);
+        Directory.Move($"{cluster.Root}/deleted", oldest);
         await a.CrashAsync();
 
         // Without the last backup, the target lies between the restore and the next backup however fast that one was.
@@ -74,7 +81,8 @@ public sealed class RecoveryWindowTests
         await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
         await File.WriteAllTextAsync(former, (await a.GetAsync("/config")).Body);
         await a.SqlAsync("CREATE TABLE cold WITH (autovacuum_enabled = false) AS SELECT 1 AS id");
-        await cluster.SetUpAsync(a, "--repo", repository, "--retention", "1");
+        await cluster.SetUpAsync(a, "--repo", repository, "--retention", "1", "--option", "repo1-retention-archive=1");
+        string between = await a.ArchiveRowAsync();
         string clean = Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*F").Single();
 
         BackupSteps.FlipBit(Path.Combine(a.Data, (await a.SqlAsync("SELECT pg_relation_filepath('cold')"))!), 8000);
@@ -83,6 +91,7 @@ public sealed class RecoveryWindowTests
         await ReportsAsync(a, "backup.checksum");
         await cluster.BackupAsync(a, "expire");
         Assert.True(Directory.Exists(clean), "the last clean backup has expired");
+        Assert.True(File.Exists(BackupSteps.Stored(repository, between)), "the WAL after the last clean backup has expired");
         Assert.Contains(Path.GetFileName(clean), (await cluster.BackupAsync(a, "expire", "--release-clean", "--force")).Output);
         long start = (long)(await cluster.ListAsync(a))["backups"]![0]!["ended_unix_ms"]! / 1000 + 1;
         await Wait.UntilAsync("the new start of the window", async () => await MetricAsync(a, "patroni_raft_backup_window_start_timestamp_seconds") == start);

@@ -21,6 +21,16 @@ public sealed class S3RepositoryTests
         await cluster.SetAsync(a, "postgresql.parameters.work_mem=7MB", "postgresql.pg_hba=[host all postgres 127.0.0.1/32 scram-sha-256, host replication all all md5]");
         await cluster.SetUpAsync(a, ["--repo", .. bucket]);
 
+        const string Remains = "backup/main/20990101-000000F";
+        string[] tool = [$"--config={a.RaftDirectory}/pgbackrest/pgbackrest.conf", "--stanza=main"];
+        await Shell.MustAsync("pgbackrest", [.. tool, "--raw", "repo-put", $"{Remains}/bundle/1"]);
+        // This backup fails before pgBackRest, which would delete the remains itself.
+        await cluster.SetAsync(a, "postgresql.parameters.archive_command=/bin/false");
+        await cluster.RefusedAsync("failed", "backup", "now", "-c", a.File);
+        Assert.DoesNotContain("bundle/1", await Shell.MustAsync("pgbackrest", [.. tool, "--recurse", "repo-ls", Remains]));
+        await cluster.SetAsync(a, "postgresql.parameters.archive_command=/bin/true");
+        await cluster.BackupAsync(a, "now");
+
         await cluster.SetAsync(a, "backup.stall_timeout=3");
         ProcessControl.Signal(s3.ProcessId, ProcessControl.SigStop);
         await cluster.RefusedAsync("whether the repository s3://backups/main responds", "backup", "now", "-c", a.File);

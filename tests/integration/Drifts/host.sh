@@ -22,8 +22,13 @@ remove() { mv -T "$1" "$KEPT" && echo "$1" >"$KEPT.path"; }
 restore() { mv -fT "$KEPT" "$(<"$KEPT.path")"; }
 edit_file() { keep "$FILE" && sed -Ei "$1" "$FILE"; }
 other_node() { if [ "$NAME" = n1 ]; then echo "$ROOT/n2"; else echo "$ROOT/n1"; fi; }
+spool() { sed -n 's/^spool-path=//p' "$RAFT/pgbackrest/pgbackrest.conf"; }
 installed() { find "$HOST" -name "$1"; }
 set_clock_ahead() { printf '%b' "\\0$(printf %o "$1")" 1<>"$HOST/clock"; }
+
+foreign_certificate() {
+  (umask 077; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=foreign -keyout - >"$HOST/foreign.pem")
+}
 
 replace_program() {
   remove "$1"

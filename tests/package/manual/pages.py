@@ -1,5 +1,5 @@
 """The way through each page. A page begins with node1 as the primary, and undoes the settings that others depend on."""
-from cluster import HOSTS
+from cluster import HOSTS, until
 
 FILE = '/etc/patroni-raft/main.yml'
 UNIT = 'patroni-raft@main'
@@ -222,9 +222,24 @@ def point_in_time_recovery(walk):
     walk.do(f"psql -p 5499 app -c 'TABLE orders' && {programs}/pg_ctl stop -D {previous}", user='postgres')
 
 
+def proxy(walk):
+    # Debian starts both services when it installs them.
+    walk.do('systemctl start haproxy pgbouncer', host='node3')
+    token = walk.text('sudo patroni-raft token')
+    walk.section('Set up a proxy', host='node3', replace={'TOKEN': token, './patroni-raft_*_amd64.deb': ''})
+    for port in (5000, 5001, 6432):
+        walk.call(lambda running, port=port: until(lambda: running.cluster.sql('TABLE orders', '10.34.0.3', port)))
+    walk.lead_on('node2')
+    walk.do('patroni-raft events | grep 10.34.0.3:6432')
+    walk.section('Update a proxy', host='node3')
+    walk.call(lambda running: running.cluster.sql('DELETE FROM orders WHERE false', '10.34.0.3', 6432))
+    walk.section('Remove a proxy', 0, replace={'10.0.0.20': '10.34.0.3'})
+    walk.section('Remove a proxy', 1, host='node3')
+
+
 PAGES = {
     page.__name__.replace('_', '-') + '.md': page
     for page in (maintenance, troubleshooting, tls, configuration, membership, everyday_changes, secrets, sites, slots,
                  synchronous, point_in_time_recovery, failover, upgrades, topologies, connecting, backup, tuning,
-                 wal_archive)
+                 wal_archive, proxy)
 }

@@ -1,0 +1,66 @@
+using System.Diagnostics;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>A proxy host without systemd, which runs the files of <c>proxy setup --directory</c>.</summary>
+internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
+{
+    /// <summary>No certificate has this address before the setup.</summary>
+    public const string Address = "127.0.0.9";
+
+    private static readonly string PoolerRoot = Environment.GetEnvironmentVariable("PGBOUNCER_SERVER") ?? "/";
+    private static readonly string[] Variables =
+    [
+        $"PATH={PoolerRoot}/usr/sbin:{Environment.GetEnvironmentVariable("PATH")}",
+        $"LD_LIBRARY_PATH={PoolerRoot}/usr/lib/x86_64-linux-gnu:{Environment.GetEnvironmentVariable("LD_LIBRARY_PATH")}",
+    ];
+
+    private Process? haproxy, pooler;
+
+    public string Directory { get; } = Path.Combine(cluster.Root, "proxy files");
+    public int Port { get; } = Ports.Free();
+    public int ReplicaPort { get; } = Ports.Free();
+    public int StatusPort { get; } = Ports.Free();
+    public int PoolerPort { get; } = Ports.Free();
+
+    public string[] Options =>
+    [
+        "--address", Address, "--port", $"{Port}", "--replica-port", $"{ReplicaPort}", "--status-port", $"{StatusPort}",
+        "--pgbouncer-port", $"{PoolerPort}",
+    ];
+
+    public Task<Printed> TryAsync(params string[] arguments) => Product.RunProgramAsync(
+        cluster.Root, "env", [.. Variables, .. Product.Executable, "proxy", "setup", "--directory", Directory, .. arguments]);
+
+    /// <summary>Runs the command, and starts or reloads both programs.</summary>
+    public async Task SetUpAsync(params string[] arguments)
+    {
+        Printed printed = await TryAsync(arguments);
+        Assert.True(printed.ExitCode == 0, $"{printed}");
+        if (haproxy is not null) await Shell.MustAsync("sh", "-c", $"kill -USR2 {haproxy.Id} && kill -HUP {pooler!.Id}");
+        haproxy ??= Start("haproxy", "-W", "-db", "-f", $"{Directory}/main.cfg");
+        pooler ??= Start("pgbouncer", $"{Directory}/pgbouncer.ini");
+
+        string configuration = await File.ReadAllTextAsync($"{Directory}/main.cfg");
+        await Wait.UntilAsync("HAProxy with the new configuration", async () =>
+            await Rest.SendAsync(HttpMethod.Get, $"http://{Address}:{StatusPort}/ready") is { Status: 200 } ready
+            && configuration.Contains($"string {ready.Body} "));
+    }
+
+    public Task<Printed> PsqlAsync(int port, string sql, string login = "user=app password=app") => Shell.RunAsync(
+        $"{Product.PostgresBinaries}/psql",
+        [$"host={Address} port={port} dbname=app sslmode=verify-full sslrootcert={cluster.Root}/ca.crt {login}", "-XAtc", sql]);
+
+    public void Dispose()
+    {
+        foreach (Process process in new[] { haproxy, pooler }.OfType<Process>())
+        {
+            process.Kill(entireProcessTree: true);
+            process.Dispose();
+        }
+    }
+
+    private Process Start(params string[] command) =>
+        Product.StartProgramLogged(cluster.Root, $"{cluster.Root}/{command[0]}.log", ["env", .. Variables, .. command]);
+}

@@ -1,0 +1,98 @@
+using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Backups;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>docs/proxy.md with real HAProxy and PgBouncer. The walk through the manual covers the systemd units.</summary>
+public sealed class ProxySetupTests
+{
+    [Fact]
+    public Task Proxy_follows_members_leaders_and_the_CA() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+        using var proxy = new ProxyMachine(cluster);
+        string join = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
+        await cluster.SetAsync(a, "ttl=60");
+        a.Edit("""{"pooler": {"pause_timeout": 60, "resume_timeout": 120}}""");
+        await cluster.MustAsync("reload", "main", "--force", "-c", a.File);
+        await TlsClients.SaveRootsAsync(cluster, a);
+        await SetUpFirstAsync(cluster, proxy, a);
+        await CheckLoginsAsync(proxy, a);
+
+        await cluster.MustAsync(["join", join, .. b.Options]);
+        await Wait.UntilAsync("the report of the missing member", async () => (await a.GetAsync("/cluster")).Body.Contains("addresses of b"));
+        await proxy.SetUpAsync();
+        await Wait.UntilAsync("the end of the report", async () => !(await a.GetAsync("/cluster")).Body.Contains("proxy.outdated"));
+        await AwaitAnswerAsync(proxy, proxy.ReplicaPort, b);
+        await b.IsQuorumStandbyAsync();
+
+        string application = (await cluster.MustAsync("dsn", "--driver", "npgsql", "-c", a.File)).Output.Trim();
+        Assert.Contains($"{ProxyMachine.Address}:{proxy.PoolerPort}", application);
+        await using (var writer = new Writer(
+            [$"{application};Root Certificate={TlsClients.RootsOf(a)};Username=app;Password=app;Timeout=60;Command Timeout=120"],
+            TimeSpan.FromMilliseconds(20)))
+        {
+            await writer.MoreAsync(3);
+            await cluster.MustAsync("switchover", "--candidate", "b", "--force", "-c", a.File);
+            await writer.MoreAsync(3);
+            await writer.StopAsync();
+            Assert.Empty(writer.Failures);
+        }
+        await AwaitAnswerAsync(proxy, proxy.Port, b);
+        await a.IsQuorumStandbyAsync();
+
+        await cluster.MustAsync("tls", "rotate-ca", "-c", b.File);
+        await cluster.RefusedAsync("lacks the new CA", "tls", "rotate-ca", "--finish", "-c", b.File);
+        await proxy.SetUpAsync();
+        await cluster.MustAsync("tls", "rotate-ca", "--finish", "-c", b.File);
+        await proxy.SetUpAsync();
+        await TlsClients.SaveRootsAsync(cluster, b);
+        await AwaitAnswerAsync(proxy, proxy.PoolerPort, b);
+
+        await cluster.MustAsync("proxy", "remove", ProxyMachine.Address, "-c", a.File);
+        Assert.Equal("0", await b.SqlAsync("SELECT count(*) FROM pg_roles WHERE rolname ~ '^patroni_raft_proxy_'"));
+        Assert.Contains("need a token", (await proxy.TryAsync()).Error);
+    });
+
+    private static async Task SetUpFirstAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode member)
+    {
+        string token = await cluster.TokenAsync(member, "--uses", "1"), own = $"{proxy.Directory}/main.cfg";
+        Assert.Contains("listen main-primary", (await proxy.TryAsync([token, "--print", .. proxy.Options])).Output);
+        Assert.False(Directory.Exists(proxy.Directory));
+
+        Directory.CreateDirectory(proxy.Directory);
+        await File.WriteAllTextAsync(own, "# the operator's file\n");
+        Assert.Contains("is not from this command", (await proxy.TryAsync([token, .. proxy.Options])).Error);
+        Assert.Equal("# the operator's file\n", await File.ReadAllTextAsync(own));
+        Assert.DoesNotContain("proxy_changed", (await member.GetAsync("/events")).Body);
+        File.Delete(own);
+
+        await proxy.SetUpAsync([token, .. proxy.Options]);
+        string stored = string.Concat(Directory.GetFiles(proxy.Directory).Select(File.ReadAllText));
+        Assert.DoesNotContain(member.Configuration.Raft.Password!, stored);
+        Assert.DoesNotContain(member.Configuration.Postgresql!.Superuser.Password!, stored);
+        Assert.Contains("need a token", (await proxy.TryAsync("--endpoint", "other.example")).Error);
+        string password = (string)JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["token"]!;
+        foreach (string secret in new[] { token, password }) await cluster.RefusedAsync("token", ["join", secret, .. cluster["c"].Options]);
+    }
+
+    /// <summary>The role and the database are newer than the proxy.</summary>
+    private static async Task CheckLoginsAsync(ProxyMachine proxy, SetupNode primary)
+    {
+        await primary.SqlAsync("CREATE USER app PASSWORD 'app'");
+        await primary.SqlAsync("CREATE DATABASE app OWNER app");
+        await AwaitAnswerAsync(proxy, proxy.Port, primary);
+        await AwaitAnswerAsync(proxy, proxy.PoolerPort, primary);
+        Assert.Equal("", (await proxy.PsqlAsync(proxy.PoolerPort, "CREATE TABLE written (id bigint PRIMARY KEY)")).Error);
+
+        string superuser = $"user=postgres password={primary.Configuration.Postgresql!.Superuser.Password}";
+        foreach (string login in new[] { "user=app password=wrong", "user=app password=app sslmode=disable", superuser })
+            Assert.Equal(2, (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT 1", login)).ExitCode);
+        Printed lookup = await proxy.PsqlAsync(proxy.Port, "SELECT patroni_raft.pooler_login('app')", "user=app password=app dbname=postgres");
+        Assert.Contains("permission denied", lookup.Error);
+    }
+
+    private static Task AwaitAnswerAsync(ProxyMachine proxy, int port, SetupNode node) =>
+        Wait.UntilAsync($"{node.Name} behind port {port}", async () => (await proxy.PsqlAsync(port, "SHOW port")).Output == $"{node.Port}\n");
+}
