@@ -7,25 +7,28 @@ from hosts import wait
 
 LIBPQ = ctypes.CDLL("libpq.so.5")
 LIBPQ.PQconnectdb.restype = LIBPQ.PQexec.restype = ctypes.c_void_p
+LIBPQ.PQerrorMessage.restype = ctypes.c_char_p
 COMMAND_OK = 1
 PAUSE_SECONDS = 0.05
 
 
 class Client:
-    def __init__(self, connection_string: str) -> None:
+    def __init__(self, connection_string: str, pause: float = PAUSE_SECONDS) -> None:
         self.commits: list[float] = []
-        self.errors = 0
+        self.errors: list[str] = []
+        self.pause, self.is_stopped = pause, False
         threading.Thread(target=self.write, args=[connection_string.encode()], daemon=True).start()
 
     def write(self, connection_string: bytes) -> None:
-        while True:
+        while not self.is_stopped:
             connection = ctypes.c_void_p(LIBPQ.PQconnectdb(connection_string))
-            while self.insert(connection):
+            while not self.is_stopped and self.insert(connection):
                 self.commits.append(time.monotonic())
-                time.sleep(PAUSE_SECONDS)
-            self.errors += 1
+                time.sleep(self.pause)
+            if not self.is_stopped:
+                self.errors.append(LIBPQ.PQerrorMessage(connection).decode())
             LIBPQ.PQfinish(connection)
-            time.sleep(PAUSE_SECONDS)
+            time.sleep(self.pause)
 
     @staticmethod
     def insert(connection: ctypes.c_void_p) -> bool:

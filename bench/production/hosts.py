@@ -6,11 +6,14 @@ import os
 import re
 import shutil
 import signal
+import ssl
 import subprocess
+import sys
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 BIN_DIR = os.environ.get("PG_BIN_DIR", "/usr/lib/postgresql/15/bin")
 SUBNET = "10.78.0"
@@ -37,16 +40,29 @@ def wait(what: str, condition: Callable[[], Any], seconds: float = 400) -> Any:
     return result
 
 
+def run_in_namespaces() -> NoReturn:
+    """Starts this program again with --inside DIRECTORY, and exits with its status."""
+    if os.geteuid() != 0:
+        sys.exit("The hosts need network namespaces and loop devices. Run this program as root.")
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as root:
+        os.chmod(root, 0o755)
+        # The shell is process 1 of the namespace, and reaps the processes of killed hosts.
+        sys.exit(subprocess.call(["unshare", "--net", "--ipc", "--pid", "--mount-proc", "--kill-child",
+                                  "bash", "-c", '"$@"; exit', "-", sys.executable, *sys.argv, "--inside", root]))
+
+
 class Host:
     def __init__(self, program: str, root: Path, number: int) -> None:
         self.program, self.name, self.address = program, f"node{number}", f"{SUBNET}.{number}"
         self.disk, self.log = root / self.name, root / f"{self.name}.log"
         self.file, self.data = self.disk / "main.yml", self.disk / "data"
         self.prefix = ["nsenter", f"--net=/run/netns/{self.name}", *AS_SERVICE, "env", f"HOME={self.disk}"]
+        self.service = [program, "run", str(self.file)]
+        self.tls: ssl.SSLContext | None = None
 
         image = root / f"{self.name}.img"
         self.disk.mkdir()
-        run("mkfs.ext4", "-q", image, "8G")
+        run("mkfs.ext4", "-q", image, "16G")
         run("mount", "-o", "loop", image, self.disk)
         shutil.chown(self.disk, "postgres", "postgres")
         run("ip", "netns", "add", self.name)
@@ -70,9 +86,16 @@ class Host:
         return printed
 
     def start(self) -> None:
+        self.agent = self.launch(*self.service)
+
+    def launch(self, *command: object) -> subprocess.Popen[bytes]:
         with self.log.open("a") as log:
-            self.agent = subprocess.Popen([*self.prefix, self.program, "run", self.file], start_new_session=True,
-                                          stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            return subprocess.Popen([*self.prefix, *map(str, command)], start_new_session=True,
+                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def stop(self) -> None:
+        self.agent.terminate()
+        self.agent.wait()
 
     def kill(self) -> None:
         while processes := run("ip", "netns", "pids", self.name).split():
@@ -95,10 +118,15 @@ class Host:
     def sql(self, statement: str) -> str:
         return run(*self.tool("psql"), "-XAtc", statement).strip()
 
+    def connect(self) -> http.client.HTTPConnection:
+        if self.tls:
+            return http.client.HTTPSConnection(self.address, 8008, timeout=3, context=self.tls)
+        return http.client.HTTPConnection(self.address, 8008, timeout=3)
+
     def get(self, path: str) -> dict[str, Any]:
         """The response, or nothing if the status is not 200."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            with contextlib.closing(http.client.HTTPConnection(self.address, 8008, timeout=3)) as connection:
+            with contextlib.closing(self.connect()) as connection:
                 connection.request("GET", path)
                 if (response := connection.getresponse()).status == 200:
                     return json.load(response)
@@ -108,17 +136,18 @@ class Host:
 class Cluster:
     """Needs private network, mount and process namespaces, whose end removes the hosts."""
 
-    def __init__(self, program: str, root: Path) -> None:
+    def __init__(self, program: str, root: Path, address: str = f"--vip={SUBNET}.10/24") -> None:
         program = shutil.copy(program, root)
         for directory in ("/run", "/tmp", "/dev/shm"):
             run("mount", "-t", "tmpfs", "tmpfs", directory)
+        run("ip", "link", "set", "lo", "up")
         run("ip", "link", "add", "switch", "address", "02:78:00:00:00:01", "up", "type", "bridge")
         run("ip", "address", "add", f"{SUBNET}.254/24", "dev", "switch")
         run("install", "-d", "-o", "postgres", root / "backups")
         self.hosts = [Host(program, root, number) for number in (1, 2, 3)]
 
         first = self.hosts[0]
-        printed = first.set_up("init", "main", "--production", "--vip", f"{SUBNET}.10/24")
+        printed = first.set_up("init", "main", "--production", address)
         for host in self.hosts[1:]:
             host.set_up("join", first.command("token").strip())
         first.command("backup", "setup", "--repo", root / "backups")

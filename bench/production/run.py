@@ -10,14 +10,12 @@ import random
 import re
 import signal
 import subprocess
-import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 from client import Client
-from hosts import Cluster, Host, run, wait
+from hosts import Cluster, Host, run, run_in_namespaces, wait
 
 CASES = ["loss", "interruption", "freeze", "saturation", "recovery", "fence"]
 BUSY_CONNECTIONS = 2000
@@ -53,13 +51,13 @@ class Cases:
             client.longest_pause(time.monotonic())
         # The fault begins at any moment between two lease renewals.
         time.sleep(random.uniform(0, 2))
-        postmaster, errors, since = primary.postmaster(), self.clients[0].errors, time.monotonic()
+        postmaster, errors, since = primary.postmaster(), len(self.clients[0].errors), time.monotonic()
         yield primary
         pauses = " | ".join(f"{client.longest_pause(since):.1f} s" for client in self.clients)
         result = "replaced" if not primary.get("/primary") else "kept"
         if result == "kept" and primary.postmaster() != postmaster:
             result = "restarted"
-        print(f"| {title} | {pauses} | {self.clients[0].errors - errors} | {result} |", flush=True)
+        print(f"| {title} | {pauses} | {len(self.clients[0].errors) - errors} | {result} |", flush=True)
 
     def role(self, host: Host) -> str:
         role = "primary" if host is self.cluster.healthy() else "standby"
@@ -130,15 +128,8 @@ def main() -> None:
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a dynamic setting")
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if os.geteuid() != 0:
-        parser.error("the hosts need network namespaces and loop devices: run this program as root")
-
     if options.inside is None:
-        with tempfile.TemporaryDirectory(dir="/var/tmp") as root:
-            os.chmod(root, 0o755)
-            # The shell is process 1 of the namespace, and reaps the processes of killed hosts.
-            sys.exit(subprocess.call(["unshare", "--net", "--ipc", "--pid", "--mount-proc", "--kill-child",
-                                      "bash", "-c", '"$@"; exit', "-", sys.executable, *sys.argv, "--inside", root]))
+        run_in_namespaces()
 
     os.chdir(options.inside)
     cluster = Cluster(options.program, options.inside)

@@ -1,0 +1,55 @@
+"""The proxies of docs/proxy.md, and a mock of a cloud load balancer."""
+import re
+import subprocess
+from pathlib import Path
+
+from hosts import SUBNET, Cluster, Host, run, wait
+
+ENDPOINT = "db.example.com"
+
+
+class Proxy:
+    def __init__(self, cluster: Cluster, host: Host, *options: str) -> None:
+        self.host, self.directory = host, host.disk / "proxy"
+        token = cluster.healthy().command("token").strip()
+        printed = run(*host.prefix, host.program, "proxy", "setup", token, "--directory", self.directory, *options)
+        self.client = re.findall("Clients: (.*)", printed)[0] + " user=app password=app dbname=postgres"
+        if "--pgbouncer" in options:
+            host.launch("pgbouncer", self.directory / "pgbouncer.ini")
+        self.start()
+
+    def start(self) -> None:
+        self.haproxy = self.host.launch("haproxy", "-db", "-f", self.directory / "main.cfg")
+        ready = ["curl", "-sf", "--noproxy", "*", f"http://{self.host.address}:7000/ready"]
+        wait("HAProxy", lambda: subprocess.run(ready, capture_output=True).returncode == 0)
+
+    def stop(self) -> None:
+        self.haproxy.kill()
+        self.haproxy.wait()
+
+    def adapt_to_patroni(self) -> None:
+        """Patroni answers each check at once, so the short interval would load it."""
+        self.stop()
+        file = self.directory / "main.cfg"
+        file.write_text(file.read_text().replace("inter 25ms", "inter 250ms"))
+        self.start()
+
+
+class Balancer:
+    """Checks the nodes twice, 5 s apart, and uses all nodes when none is healthy, as AWS's load balancer does."""
+
+    address = f"{SUBNET}.254"
+
+    def __init__(self, hosts: list[Host]) -> None:
+        servers = [f"server {host.name} {host.address}:5000" for host in hosts]
+        Path("balancer.cfg").write_text("\n".join([
+            "defaults", "mode tcp", "retries 0", "timeout connect 10s", "timeout client 350s", "timeout server 350s",
+            "listen healthy", f"bind {self.address}:5000", "use_backend all if { nbsrv(healthy) eq 0 }",
+            "option httpchk GET /ready",
+            "default-server check port 7000 inter 5s fall 2 rise 2 on-marked-down shutdown-sessions", *servers,
+            "backend all", *servers, ""]))
+        self.process = subprocess.Popen(["haproxy", "-q", "-db", "-f", "balancer.cfg"])
+
+    def stop(self) -> None:
+        self.process.kill()
+        self.process.wait()
