@@ -54,6 +54,7 @@ nav:
       - connecting.md
       - sandbox.md
       - pooler.md
+      - proxy.md
       - cloud.md
       - everyday-changes.md
       - tuning.md
