@@ -60,6 +60,8 @@ internal sealed partial class RepositoryOptions(string name, string description)
         if (type == "s3") CompleteS3(options, terminal);
         if (options.Skipped.Count > 0)
             terminal.Error.WriteLine($"Note: The agent sets {string.Join(", ", options.Skipped)}, so the values in --options-file are not used.");
+        foreach (string filter in options.DatabaseFilters)
+            terminal.Error.WriteLine($"Warning: {filter} is not used, because a member needs all databases. Remove the option.");
         return options.ToChoice(place);
     }
 

@@ -28,6 +28,9 @@ internal sealed partial class ToolOptions
     /// <summary>The file's options for the local server. The agent has its own values.</summary>
     public List<string> Skipped { get; } = [];
 
+    /// <summary>The options that were dropped, because a replica needs all databases.</summary>
+    public SortedSet<string> DatabaseFilters { get; } = new(StringComparer.Ordinal);
+
     private SortedDictionary<string, string> Global => sections[""];
 
     public string? Get(string name) => Global.GetValueOrDefault(name);
@@ -65,7 +68,10 @@ internal sealed partial class ToolOptions
         if (Reserved().IsMatch(key))
             throw new CliException($"{source}: remove {key}. The agent uses one repository, and takes the backups on the primary.", 2);
         if (SharedOptions.OmitsDatabases(key))
-            throw new CliException($"{source}: remove {key}. New replicas are restored with these options, and need all databases.", 2);
+        {
+            DatabaseFilters.Add(key);
+            return key;
+        }
         if (command.Length > 0 && OfRepository().IsMatch(key))
             throw new CliException($"{source}: move {key} to the section [global], because all commands must agree on it.", 2);
         sections.TryAdd(command, new(StringComparer.Ordinal));

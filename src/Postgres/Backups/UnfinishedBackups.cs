@@ -10,7 +10,7 @@ public static partial class UnfinishedBackups
 {
     /// <summary>Deletes the backup directories that pgBackRest does not list, and that have no final manifest.</summary>
     /// <param name="repository">The repository.</param>
-    /// <param name="isPrimary">Asked after the listing, so that no listed directory can be a later primary's running backup.</param>
+    /// <param name="isPrimary">Asked before each deletion, so that no listed directory can be a later primary's running backup.</param>
     /// <param name="cancellation">Ends the reading of the repository.</param>
     /// <exception cref="IOException">The repository cannot be read or changed.</exception>
     public static async Task RemoveAsync(BackupRepository repository, Func<bool> isPrimary, CancellationToken cancellation)
@@ -19,11 +19,12 @@ public static partial class UnfinishedBackups
         string[] present = [.. (await tool.ListBackupsAsync(cancellation)).Where(static name => Label().IsMatch(name))];
         if (present.Length == 0) return;
         RepositoryContents contents = await tool.ReadAsync(cancellation);
-        if (!contents.Exists || contents.MayBeBackingUp || !isPrimary()) return;
+        if (!contents.Exists || contents.MayBeBackingUp) return;
 
         foreach (string label in present.Except(contents.Backups.Select(static backup => backup.Label)))
         {
             if ((await tool.ListBackupsAsync(cancellation, label)).Contains("backup.manifest")) continue;
+            if (!isPrimary()) return;
             // The command is internal to pgBackRest, but "expire" keeps a backup that could be resumed.
             await tool.RunAsync(["--recurse", "repo-rm", $"backup/{repository.Stanza}/{label}"], cancellation);
         }

@@ -21,7 +21,6 @@ public sealed class ToolOptionsTests
     [InlineData("[global:backup]|repo1-cipher-pass=hidden", "Line 2")]
     [InlineData("process-max=1|process-max=2", "Line 2")]
     [InlineData("process-max= # none", "Line 1")]
-    [InlineData("[global:restore]|db-exclude=app", "db-exclude")]
     [InlineData("pg1-host=other", "pg1-host")]
     [InlineData("repo1-path=/other", "repo1-path")]
     [InlineData("repo1-type=s3", "repo1-type")]
@@ -32,6 +31,17 @@ public sealed class ToolOptionsTests
 
         Assert.Contains(place, message);
         Assert.DoesNotContain("hidden", message);
+    }
+
+    [Fact]
+    public void Database_filters_are_dropped_and_named()
+    {
+        var options = new ToolOptions();
+        options.AddFile(["[global:restore]", "db-exclude=app", "db-exclude=logs"]);
+        options.Add("db-include=shop", "--option");
+
+        Assert.Equal(["db-exclude", "db-include"], options.DatabaseFilters);
+        Assert.Empty(options.ToChoice("/r").Text);
     }
 
     [Fact]
