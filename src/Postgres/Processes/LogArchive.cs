@@ -14,7 +14,7 @@ internal static class LogArchive
     /// <param name="now">The time in UTC.</param>
     internal static void Add(string log, string part, long maximumBytes, DateTime now)
     {
-        if (File.Exists(part)) Compress(part, $"{log}.until-{File.GetLastWriteTimeUtc(part):yyyyMMdd'T'HHmmss}.gz");
+        if (File.Exists(part)) Compress(part, UnusedName(log, File.GetLastWriteTimeUtc(part)));
 
         long total = 0;
         FileInfo[] stored = new FileInfo(log).Directory!.GetFiles($"{Path.GetFileName(log)}.until-*.gz");
@@ -23,6 +23,13 @@ internal static class LogArchive
             total += file.Length;
             if (total > maximumBytes || now - file.LastWriteTimeUtc > Retention) file.Delete();
         }
+    }
+
+    private static string UnusedName(string log, DateTime until)
+    {
+        string stem = $"{log}.until-{until:yyyyMMdd'T'HHmmss}", name = $"{stem}.gz";
+        for (int number = 2; File.Exists(name); number++) name = $"{stem}_{number}.gz";
+        return name;
     }
 
     private static void Compress(string source, string target)

@@ -30,5 +30,19 @@ public sealed class LogArchiveTests : IDisposable
         Assert.Equal(File.ReadAllBytes(part), content.ToArray());
     }
 
+    [Fact]
+    public void Parts_of_the_same_second_are_all_kept()
+    {
+        string log = Path.Combine(directory, "postgresql.log"), part = log + ".1";
+        for (int number = 0; number < 3; number++)
+        {
+            File.WriteAllText(part, $"part {number}");
+            File.SetLastWriteTimeUtc(part, Start);
+            LogArchive.Add(log, part, 100_000, Start);
+        }
+
+        Assert.Equal(3, Directory.GetFiles(directory, "*.gz").Length);
+    }
+
     public void Dispose() => Directory.Delete(directory, recursive: true);
 }
