@@ -1,7 +1,6 @@
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Text;
-using System.Text.Json;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Api.Contracts;
@@ -9,52 +8,6 @@ using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Client;
-
-/// <summary>An answer of the API.</summary>
-/// <param name="Status">HTTP status.</param>
-/// <param name="Body">Text of the body.</param>
-/// <param name="ETag">Version of what was read; <c>null</c> when there is none.</param>
-public sealed record ApiAnswer(int Status, string Body, string? ETag = null)
-{
-    /// <summary>What the node says beside the body about settings that hold otherwise than they were written.</summary>
-    public IReadOnlyList<string> Notes { get; init; } = [];
-
-    /// <summary>One of <see cref="ReplyCodes"/>; <c>null</c> when the status says everything.</summary>
-    public string? Code { get; init; }
-
-    /// <summary>2xx.</summary>
-    public bool IsSuccess => Status is >= 200 and < 300;
-
-    /// <summary>The URL that was requested.</summary>
-    public Uri? Url { get; init; }
-
-    /// <summary>The error for a response with the wrong status or content.</summary>
-    public CliException Unexpected() => new(RequestFailure.Of(this));
-
-    /// <summary>The body as a record; <c>null</c> for an error status or another content.</summary>
-    public T? As<T>() where T : class => IsSuccess ? ApiJson.Read<T>(Body) : null;
-
-    /// <summary>The body as a record.</summary>
-    /// <exception cref="CliException">The response has an error status or another content.</exception>
-    public T Require<T>() where T : class => As<T>() ?? throw Unexpected();
-
-    /// <summary>The body as a tree, for free-form content; <c>null</c> when it is not JSON.</summary>
-    public SettingValue? Json
-    {
-        get
-        {
-            try
-            {
-                using var document = JsonDocument.Parse(Body);
-                return SettingJson.Convert(document.RootElement);
-            }
-            catch (JsonException)
-            {
-                return null;
-            }
-        }
-    }
-}
 
 /// <summary>
 /// Speaks to the nodes' REST APIs. Any node will do: reads are answered by the first that can, and a dead or hung one costs a fraction
