@@ -237,9 +237,10 @@ def proxy(walk):
     walk.section('Remove a proxy', 1, host='node3')
 
 
+# backup.md shows a recovery window with one period, and an accepted restore adds a second. So that page comes first.
 PAGES = {
     page.__name__.replace('_', '-') + '.md': page
     for page in (maintenance, troubleshooting, tls, configuration, membership, everyday_changes, secrets, sites, slots,
-                 synchronous, point_in_time_recovery, failover, upgrades, topologies, connecting, backup, tuning,
+                 synchronous, backup, failover, upgrades, topologies, connecting, point_in_time_recovery, tuning,
                  wal_archive, proxy)
 }
