@@ -33,6 +33,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync);
     private readonly AdvisoryMonitor advisories = new();
     private readonly BootstrapEditTracker bootstrapEdits = new();
+    private LeaderChangeTracker leaderChange;
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
     private (NodeConfiguration Read, bool Votes, NodeConfiguration Tagged)? nonVoter;
 
@@ -59,8 +60,9 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         long? shutdownAtMs = parts.Requests.ShutdownAtMs;
         string? watchdogProblem = parts.Watchdog.Problem(state.Settings, now);
         (string bootstrapConfig, string? configProblem) = parts.Configuration.BootstrapConfig(state, seen);
-        RehearsalObservation rehearsed =
-            rehearsals.Look(seen, state, upstream, isBusy: underWay is not null || isOutdated || !applied.IsCurrent, parts.Ports.Latest);
+        leaderChange = leaderChange.Observe(state, now);
+        bool isBusy = underWay is not null || isOutdated || leaderChange.IsRecent(now);
+        RehearsalObservation rehearsed = rehearsals.Look(seen, state, upstream, isBusy || !applied.IsCurrent, parts.Ports.Latest);
         MemberReport report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null);
         return new()
         {
@@ -134,7 +136,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 LookedMs = seen.BeganMs,
                 PortProbe = parts.Ports.Latest,
                 Sender = seen.Sender,
-                Collations = collations.Look(seen, state, isBusy: underWay is not null || isOutdated),
+                Collations = collations.Look(seen, state, isBusy),
                 Rehearsals = rehearsed,
                 RejectedSettings = parts.Instance.Former is { } former && former.AreWanted(parts.Instance.Settings) ? former.ToString() : null,
             },

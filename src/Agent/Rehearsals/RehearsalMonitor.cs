@@ -62,7 +62,7 @@ internal sealed class RehearsalMonitor(
     /// <param name="seen">The latest observation.</param>
     /// <param name="state">The applied state.</param>
     /// <param name="upstream">The member from which the standby streams, or null.</param>
-    /// <param name="isBusy">Whether an action runs, or the observation is older than an action.</param>
+    /// <param name="isBusy">Whether an action runs, the observation is older than an action, or the leader has just changed.</param>
     /// <param name="probe">The latest probe of the leader's port.</param>
     public RehearsalObservation Look(Observation seen, ClusterState state, NodeName? upstream, bool isBusy, PortProbe probe)
     {

@@ -83,8 +83,11 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
     {
         try
         {
-            string? names = await statusReader.ShortenAsync(token => server.ScalarAsync(Show, token),
-                static _ => true, static status => status.SynchronousStandbyNames, cancellation);
+            // The open session saves a login just after a promotion, when all clients log in too.
+            string? names = await statusReader.TryReadSoonAsync(cancellation) is { } known
+                ? known.SynchronousStandbyNames
+                : await statusReader.ShortenAsync(token => server.ScalarAsync(Show, token),
+                    static _ => true, static status => status.SynchronousStandbyNames, cancellation);
             return names is { Length: > 0 } && file.MakesCommitsWait(names);
         }
         catch (PostgresException full) when (full.SqlState == PostgresErrorCodes.TooManyConnections)

@@ -5,6 +5,16 @@ internal static class StatusShortcut
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200), Limit = TimeSpan.FromSeconds(2);
 
+    /// <summary>The status, or null if the connection does not give it within a moment.</summary>
+    public static async Task<InstanceStatus?> TryReadSoonAsync(this StatusReader? reader, CancellationToken cancellation)
+    {
+        if (reader is null) return null;
+        Task<StatusResult> reading = reader.ReadAsync(Limit);
+        await Task.WhenAny(reading, Task.Delay(Interval, cancellation));
+        cancellation.ThrowIfCancellationRequested();
+        return reading.IsCompleted ? (await reading as StatusResult.Answered)?.Status : null;
+    }
+
     /// <summary>Runs a query that needs a login, and abandons the query if the status gives the result sooner.</summary>
     public static async Task<T> ShortenAsync<T>(
         this StatusReader? reader, Func<CancellationToken, Task<T>> query, Func<InstanceStatus, bool> suffices,

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -31,12 +32,16 @@ public sealed record BackupTracker
 
     private long? AuditedMs { get; init; }
 
+    private LeaderChangeTracker LeaderChange { get; init; }
+
     /// <summary>Returns the next tracker, and adds what the member must do now to <paramref name="orders"/>.</summary>
     public BackupTracker Step(BackupObservation seen, ICollection<BackupOrder> orders)
     {
         BackupTracker next = Current is { } work ? Supervise(work, seen, orders) : this;
         if (next.Current is null) next = next.Begin(seen, orders);
-        return next.Read(seen, orders);
+        LeaderChangeTracker change = LeaderChange.Observe(seen.State, seen.NowMs);
+        if (change != LeaderChange) next = next with { LeaderChange = change };
+        return change.IsRecent(seen.NowMs) ? next : next.Read(seen, orders);
     }
 
     /// <summary>The two phases of a verification differ in their target.</summary>

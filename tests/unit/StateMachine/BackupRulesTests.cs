@@ -2,6 +2,7 @@ using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -86,6 +87,26 @@ public sealed class BackupRulesTests
 
         Assert.Equal(["Propose Survey", "Propose", "StartWork", "", "Audit", ""],
             new[] { 0, 1, 2, 3, BackupTracker.AuditEveryMs, BackupTracker.AuditEveryMs + 1 }.Select(Step).ToArray());
+    }
+
+    [Fact]
+    public void A_new_primary_reads_the_repository_after_its_clients_have_reconnected()
+    {
+        var tracker = new BackupTracker();
+        bool Surveys(long nowMs)
+        {
+            List<BackupOrder> orders = [];
+            tracker = tracker.Step(new(cluster.State, new("b"), cluster.State.Leader?.Value == "b", nowMs, cluster.NowMs), orders);
+            return orders.OfType<BackupOrder.Survey>().Any();
+        }
+
+        Assert.False(Surveys(0));
+        cluster.Release(VacancyReason.Switchover, 2000, "b");
+        cluster.Accept(cluster.Stand("b", 3000));
+        cluster.Promote(2, 1, 3000);
+        Assert.False(Surveys(1));
+        Assert.False(Surveys(LeaderChangeTracker.SettleMs));
+        Assert.True(Surveys(LeaderChangeTracker.SettleMs + 1));
     }
 
     [Fact]
