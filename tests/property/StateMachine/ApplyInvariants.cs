@@ -338,7 +338,12 @@ public sealed class ApplyInvariants
         if (before.IsStandbyCluster || after.Lineage.Length <= before.Lineage.Length || before.LatestPromotion is not { } latest) return;
         Promotion next = after.LatestPromotion!;
         Assert.True(next.Epoch > latest.Epoch || (next.Epoch == latest.Epoch && next.Timeline > latest.Timeline));
-        Assert.True(next.ParentTimeline >= latest.Timeline || (next.Timeline == latest.Timeline && next.Node == latest.Node)
+        // Only an accepted restore lets the running primary branch off an ancestor. The winner of an election may not.
+        bool isRestore = before is { Leadership: Led, FeatureLevel: >= FeatureLevels.AncestorRestoreLevel }
+            && (next.Node, next.Epoch) == (latest.Node, latest.Epoch) && next.ParentTimeline.IsKnown
+            && before.Lineage.Select(old => old.ParentTimeline).Concat(before.History.Select(left => left.Timeline))
+                .Contains(next.ParentTimeline);
+        Assert.True(isRestore || next.ParentTimeline >= latest.Timeline || (next.Timeline == latest.Timeline && next.Node == latest.Node)
             || (before.Lease!.SupersedingTimeline is not null && next.Timeline > latest.Timeline));
     }
 }
