@@ -23,6 +23,7 @@ internal sealed partial class Nemesis
         switch (Plot)
         {
             case Plot.FormedAnew: LoseTheQuorum(); break;
+            case Plot.Poolers when Primary is { AgentUp: true } stopping && world.Rng.Chance(0.3): EndAgent(stopping); break;
             case Plot.LateStands or Plot.Poolers: HandOver(); break;
             case Plot.EarlyRejoins: CutOffUntilAnotherIsPromoted(); break;
             case Plot.DeafReplicas: Deafen(); break;

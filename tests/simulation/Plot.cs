@@ -91,7 +91,7 @@ internal enum Plot
     Sites,
     /// <summary>One <see cref="Mishap"/> at a time stays in place. The affected node must name it, and the cluster must keep serving.</summary>
     Mishaps,
-    /// <summary>Switchovers pause a pooler, among all random faults.</summary>
+    /// <summary>Switchovers and stops of the primary pause a pooler, among all random faults.</summary>
     Poolers,
     /// <summary>Backups and verifications lose their member, their agent or the lease, among all random faults.</summary>
     BackupRuns,

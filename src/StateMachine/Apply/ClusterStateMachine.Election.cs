@@ -190,12 +190,16 @@ public static partial class ClusterStateMachine
             ImmutableSortedSet<NodeName>.Empty)
         { RenewedUnixMs = context.UnixMs };
 
-    /// <summary>The return to <c>preferred_site</c> must not undo an operator's choice. A switchover within another operation is no such choice.</summary>
+    /// <summary>
+    /// The return to <c>preferred_site</c> must not undo an operator's choice. A switchover within another operation or
+    /// within a shutdown is no such choice.
+    /// </summary>
     private static void NotePlacement(ApplyContext context, Vacancy vacancy)
     {
         ClusterState state = context.State;
         if (state.Settings.Sites.Preferred is null) return;
         bool isChosen = state.Handover is { } request && vacancy.Candidate == state.Leader
+            && (vacancy.Reason != VacancyReason.Shutdown || request.Candidate is not null)
             && (state.Operation is not { } running || running.StepIndex != request.RequestIndex || running.Kind == Operation.Switchover);
         context.State = state with { IsPlacedByOperator = SiteChoice.IsAway(state) && (isChosen || state.IsPlacedByOperator) };
     }

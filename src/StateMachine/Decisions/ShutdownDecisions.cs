@@ -64,7 +64,8 @@ internal static class ShutdownDecisions
                 "PostgreSQL is stopped, and so are most other members; the agent exits after the next lease renewal, or when the lease expires");
         }
         return SyncDecisions.WidenSetAgain(view, lease) ?? Decision.Do(NodeRule.ShutdownRelease, "the agent is shutting down; releasing the lease now that PostgreSQL has stopped",
-            new GiveAway(new ReleaseLeader(lease.Epoch, view.Self, VacancyReason.Shutdown, $"{view.Self} was shut down", LeaseDecisions.ShutdownLsn(view), null)));
+            new GiveAway(new ReleaseLeader(lease.Epoch, view.Self, VacancyReason.Shutdown, $"{view.Self} was shut down",
+                LeaseDecisions.ShutdownLsn(view), ShutdownSwitchover.Candidate(view))));
     }
 
     internal static Decision StopThenEnd(NodeView view, NodeRule rule, string reason)

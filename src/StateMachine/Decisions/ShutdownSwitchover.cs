@@ -6,6 +6,7 @@ using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Decisions;
 
@@ -35,4 +36,11 @@ internal static class ShutdownSwitchover
         return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; requesting a switchover, which pauses the poolers",
             new Propose(new RequestHandover(HandoverKind.Switchover, view.Self, null, null, null)));
     }
+
+    /// <summary>The member that takes over from the stopped primary while the clients wait; null for an open election.</summary>
+    public static NodeName? Candidate(NodeView view) =>
+        view.State is { FeatureLevel: >= ProxyRules.Level, Handover: { Kind: HandoverKind.Switchover } request }
+        && view.State.HeldClients?.RequestIndex == request.RequestIndex && view.Data is PresentData { ShutDownCleanly: true }
+            ? Takeover.CandidateFor(view.State, request)
+            : null;
 }

@@ -27,7 +27,9 @@ internal static class ElectionTimeouts
         // A longer wait protects no data if the winner has every acknowledged commit.
         if (PreferredWinner(state, vacancy) is { } winner)
         {
-            if (vacancy.Reason == VacancyReason.Switchover && ElectionRules.HasShutdown(state, vacancy, winner)) return clock.VacancyAtMs + UsualMs(state);
+            bool mayHaveLostCandidate =
+                vacancy is { Reason: VacancyReason.Switchover } or { Reason: VacancyReason.Shutdown, LastFruitlessIndex: > 0 };
+            if (mayHaveLostCandidate && ElectionRules.HasShutdown(state, vacancy, winner)) return clock.VacancyAtMs + UsualMs(state);
             if (IsProvenSynchronous(state, vacancy, winner)) return clock.VacancyAtMs + (IsDecided(state, vacancy) ? DecidedWaitMs : UsualMs(state));
         }
         long ttlMs = state.Settings.TtlMs;

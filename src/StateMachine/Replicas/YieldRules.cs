@@ -14,7 +14,8 @@ internal static class YieldRules
 
     /// <summary>The only member that can win, after a clean shutdown of the primary; null in any other election.</summary>
     internal static NodeName? SoleCandidate(ClusterState state, Vacancy vacancy) =>
-        vacancy is { Reason: VacancyReason.Switchover, RequiredLsn.IsValid: true, Former: null } && !state.IsStandbyCluster ? vacancy.Candidate : null;
+        vacancy is { Reason: VacancyReason.Switchover or VacancyReason.Shutdown, RequiredLsn.IsValid: true, Former: null }
+        && !state.IsStandbyCluster ? vacancy.Candidate : null;
 
     /// <summary>
     /// Whether this standby postpones its disconnection while another member takes over. Its upstream is stopped, so no WAL can arrive, and its reports

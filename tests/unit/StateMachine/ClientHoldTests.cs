@@ -2,6 +2,7 @@ using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Poolers;
@@ -125,6 +126,7 @@ public sealed class ClientHoldTests
     [Fact]
     public void Only_a_pooler_from_proxy_setup_is_resumed_during_the_promotion()
     {
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
         cluster.Accept(new SetProxy(new("p", 5000, 7000, 6432, "p", [], [])));
         Hold();
         StandbyServer standby = new(new(1), new(3000), new(3000), A, false, []);
@@ -133,6 +135,39 @@ public sealed class ClientHoldTests
         Assert.Equal("", Due(View(B, standby)));
         cluster.Accept(cluster.Stand("b", 3000));
         Assert.Equal((Pooler, ""), (Due(View(B, standby)), Due(View(C, standby))));
+    }
+
+    [Fact]
+    public void Shutdown_with_paused_clients_elects_the_candidate_without_the_other_members()
+    {
+        ReleaseForShutdown();
+        Assert.Equal(VacancyReason.Shutdown, cluster.State.Vacancy!.Reason);
+        cluster.Accept(cluster.Stand("b", 3000));
+        Assert.Equal(B, cluster.State.Leader);
+    }
+
+    [Fact]
+    public void Silent_candidate_of_a_shutdown_delays_the_election_only_briefly()
+    {
+        ReleaseForShutdown();
+        cluster.Accept(cluster.Stand("c", 3000));
+        for (int round = 0; round < 2; round++)
+        {
+            Vacancy vacancy = cluster.State.Vacancy!;
+            long dueMs = ElectionTimeouts.DueMs(cluster.State, vacancy, ExpiryTimers.Empty, startedMs: -Now);
+            Assert.Equal(ElectionTimeouts.UsualMs(cluster.State), dueMs);
+            cluster.Accept(new CloseElection(vacancy.Id));
+        }
+        Assert.Equal(C, cluster.State.Leader);
+    }
+
+    private void ReleaseForShutdown()
+    {
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
+        Hold();
+        PresentData stopped = new(Data("a"), SystemIdentifier, new(1), false, true, new(2000));
+        NodeView view = Holding(cluster.View(A, new ServerStopped(), stopped)).WithShutdownRequested(true);
+        cluster.Accept(Assert.IsType<GiveAway>(Assert.Single(Expect("shutdown.release", view).Effects)).Command);
     }
 
     [Fact]
