@@ -154,6 +154,9 @@ public static partial class ClusterStateMachine
 
     private static Outcome RecordWitness(ApplyContext context, ReportWitness c)
     {
+        int level = context.State.FeatureLevel;
+        if (level < RehearsalRules.Level)
+            return context.Reject(OutcomeCode.FeatureLevel, Why.WitnessReportsLater.Of(level, RehearsalRules.Level));
         if (!context.State.Peers.ContainsKey(c.Node)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownPeer.Of(c.Node));
         SetWitnessProblems(context, c.Node, c.Problems);
         return context.Accept();

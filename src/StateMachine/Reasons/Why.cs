@@ -315,6 +315,12 @@ internal static class Why
     public static readonly Plain NoBackupTool = new("backup.no-tool", "The cluster takes no backups. Run 'patroni-raft backup setup', or set backup.command.");
     public static readonly Plain OtherBackupRun = new("backup.other-run", "The record of backups has changed meanwhile. Try again.");
 
+    // Proxies and witnesses
+    public static readonly With<int, int> ProxyHostsLater = new("proxy.hosts-later",
+        "Proxies need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
+    public static readonly With<int, int> WitnessReportsLater = new("witness.later",
+        "The report of a witness needs feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
+
     // Join tokens
     public static readonly With<int, int> TokensLater = new("token.later",
         "Join tokens need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");

@@ -164,6 +164,7 @@ public sealed class ApplyProperties
         {
             [.. led[..^1], _ => new WipeCluster("")],
             [.. led, _ => new RegisterPeer(new(b, "b:1", "http://elsewhere", PeerKind.Data)), _ => now, _ => new RemovePeer(b)],
+            [.. led, _ => later, _ => new RemovePeer(b)],
             [.. led, _ => new ScheduleRestart(b, 5, "at 5", RestartConditions.None, null, 1), _ => new RemovePeer(b)],
             [
                 .. led, state => new RenewLeader(state.Lease!.Epoch, a, 1000, false, default, []),

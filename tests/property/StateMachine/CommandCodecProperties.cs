@@ -126,6 +126,7 @@ public sealed class CommandCodecProperties
                             HasOwnCertificate = false,
                             RequiresTls = false,
                             NotChecked = default,
+                            Advisories = default,
                             Problems = default,
                         },
                     },
@@ -151,6 +152,9 @@ public sealed class CommandCodecProperties
         Assert.Equal(128, CommandCodec.Encode(any.Envelope(typeof(TouchMember)))[1]);
         Assert.Equal(130, CommandCodec.Encode(any.Envelope(typeof(ClaimReclone)))[1]);
         Assert.Equal(131, CommandCodec.Encode(any.Envelope(typeof(ReportDiscardedWal)))[1]);
+        Assert.Equal(176, CommandCodec.Encode(any.Envelope(typeof(ReportWitness)))[1]);
+        Assert.Equal(177, CommandCodec.Encode(any.Envelope(typeof(SetProxy)))[1]);
+        Assert.Equal(178, CommandCodec.Encode(any.Envelope(typeof(RemoveProxy)))[1]);
     }
 
     [Theory]

@@ -160,7 +160,7 @@ public sealed class ScriptPlayer
         : State.FeatureLevel >= FeatureLevels.ArchiveLevel && Pick(60) == 0 ? OfArchive()
         : State.FeatureLevel >= FeatureLevels.BackupsLevel && Pick(60) == 0 ? OfBackup()
         : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken()
-        : State.FeatureLevel >= ProxyRules.Level && Pick(30) == 0 ? OfSurroundings() : OfLeadership();
+        : Pick(State.FeatureLevel >= ProxyRules.Level ? 30u : 300u) == 0 ? OfSurroundings() : OfLeadership();
 
     private Command OfSurroundings() => Pick(3) switch
     {
