@@ -26,7 +26,7 @@ internal sealed class PoolerKeeper(World world, SimNode node)
                 Later(100, () => Work = Work with { PreparedFor = prepare.RequestIndex, Ready = [Name], Problem = "" });
                 break;
             case PausePoolers pause when pausing != pause.Hold.Index:
-                Pause(pause.Hold);
+                Pause(pause.Hold, pause.OutlastsFailure);
                 break;
             case ResumePoolers resume when !isResuming:
                 isResuming = true;
@@ -40,14 +40,14 @@ internal sealed class PoolerKeeper(World world, SimNode node)
         }
     }
 
-    private void Pause(ClientHold hold)
+    private void Pause(ClientHold hold, bool outlastsFailure)
     {
         (pausing, world.IsPoolerPaused) = (hold.Index, true);
         world.Trace.Add(world.Now, node.Name.Value, "pauses the pooler");
         Later(1000, () =>
         {
             bool isUnfinished = world.Rng.Chance(0.1);
-            if (isUnfinished) Resume(hold);
+            if (isUnfinished && !outlastsFailure) Resume(hold);
             Work = Work with { PausedFor = hold.Index, Problem = isUnfinished ? "a client did not finish its transaction" : "" };
         });
     }

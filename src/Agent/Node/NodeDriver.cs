@@ -184,7 +184,7 @@ internal sealed partial class NodeDriver(
                 parts.Poolers.Prepare(order.RequestIndex);
                 break;
             case PausePoolers order:
-                parts.Poolers.Pause(order.Hold);
+                parts.Poolers.Pause(order.Hold, order.OutlastsFailure);
                 break;
             case ResumePoolers order:
                 parts.Poolers.Resume(order.Hold, order.Poolers);

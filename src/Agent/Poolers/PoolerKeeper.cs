@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
@@ -69,13 +71,14 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         }
     }
 
-    /// <summary>Has clients wait. When not all of them can, those that do go on at once.</summary>
-    public void Pause(ClientHold hold)
+    /// <summary>Pauses the clients. After a failure they continue at once, unless <paramref name="outlastsFailure"/> is set.</summary>
+    public void Pause(ClientHold hold, bool outlastsFailure)
     {
         if (pausing?.Hold == hold.Index || Settings is not { } settings) return;
         pausing?.Limit.Dispose();
         var limit = CancellationTokenSource.CreateLinkedTokenSource(ending);
-        pausing = new(hold.Index, limit, instance.Jobs.Run("the pause of the poolers", () => PauseAsync(settings, hold, limit.Token)));
+        pausing = new(hold.Index, limit,
+            instance.Jobs.Run("the pause of the poolers", () => PauseAsync(settings, hold, outlastsFailure, limit.Token)));
     }
 
     /// <summary>Lets the clients of some poolers go on.</summary>
@@ -109,7 +112,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         return ActionOutcome.Ok;
     }
 
-    private async Task PauseAsync(PoolerSettings settings, ClientHold hold, CancellationToken limit)
+    private async Task PauseAsync(PoolerSettings settings, ClientHold hold, bool outlastsFailure, CancellationToken limit)
     {
         PostgresAddress[] hosts = [.. settings.Hosts.Where(host => hold.Poolers.Contains(host.ToString()))];
         string[] problems = await Task.WhenAll(hosts.Select(async host =>
@@ -125,7 +128,8 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
             };
         }));
         string problem = string.Join("; ", problems.Where(static one => one.Length > 0));
-        if (problem.Length > 0) await Task.WhenAll(hosts.Select(host => LetGoAsync(settings, hold, host)));
+        if (problem.Length > 0 && outlastsFailure) LogIncompletePause(problem);
+        else if (problem.Length > 0) await Task.WhenAll(hosts.Select(host => LetGoAsync(settings, hold, host)));
         Change(known => known with { PausedFor = hold.Index, Problem = problem });
     }
 
@@ -169,6 +173,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     private async Task<PoolerSight> LookAsync(PoolerSettings settings, PostgresAddress host)
     {
         ImmutableArray<PooledDatabase> databases = [];
+        long began = Stopwatch.GetTimestamp();
         PgBouncerAnswer answer = await OfAsync(async () =>
         {
             (PgBouncerAnswer said, databases) = await At(settings, host).ReadDatabasesAsync(ending);
@@ -183,11 +188,19 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
             case PgBouncerOutcome.Absent or PgBouncerOutcome.Unreachable:
                 // Nobody is served there whom a switchover could disturb, or nobody can help them.
                 return new(new(host.ToString(), PoolerState.Unreachable, answer.Text), []);
+            case PgBouncerOutcome.Unfinished:
+                return Unanswered();
+            // psql has the same exit status for a rejected login and for its timeout, which libpq counts in whole seconds.
+            case PgBouncerOutcome.LockedOut when Stopwatch.GetElapsedTime(began) >= QueryTimeout.Login - TimeSpan.FromSeconds(1):
+                return Unanswered();
             default:
                 return new(new(host.ToString(), PoolerState.Refused, $"the pooler {host} rejects admin commands from user "
-                    + $"{settings.UserOf(host).Username}: {answer.Text}")
-                { IsTimeout = answer.Outcome == PgBouncerOutcome.Unfinished }, []);
+                    + $"{settings.UserOf(host).Username}: {answer.Text}"), []);
         }
+
+        PoolerSight Unanswered() => new(new(host.ToString(), PoolerState.Refused,
+            $"the pooler {host} does not answer; restart or stop that PgBouncer, or use 'patroni-raft failover' ({answer.Text})")
+        { IsTimeout = true }, []);
     }
 
     private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.UserOf(host), instance.Settings.Binary("psql"));
@@ -217,6 +230,9 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The switchover continues without pausing the pooler {Pooler}: {Reason}")]
     private partial void LogAbsent(string pooler, string reason);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The shutdown continues, and some clients may get an error: {Reason}")]
+    private partial void LogIncompletePause(string reason);
 
     [LoggerMessage(Level = LogLevel.Error,
         Message =

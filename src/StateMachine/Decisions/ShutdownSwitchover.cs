@@ -30,7 +30,9 @@ internal static class ShutdownSwitchover
             || state is not { Leadership: Led, Settings.IsStandbyCluster: false }) return null;
         // Without a quorum, the stop has to begin well before the lease ends.
         if (view.NowMs - toldMs >= LimitMs || view.Lease?.Permits(view.NowMs + (state.Settings.TtlMs / 3)) != true) return null;
-        if (state.Handover is { } request) return request.Kind == HandoverKind.Switchover ? SwitchoverDecisions.SwitchAway(view) : null;
+        // The election would cancel a later switchover away from this member anyway, so the immediate request replaces it.
+        if (state.Handover is { } request && (request.IsDue(view.UnixNowMs) || request.Leader != view.Self))
+            return request.Kind == HandoverKind.Switchover ? SwitchoverDecisions.SwitchAway(view) : null;
         if (view.Memory.HasSwitchedForShutdown || view.NowMs - toldMs >= RequestMs || state.Operation is not null
             || Takeover.Assess(state, TakeoverPurpose.Switchover).Best(ObstacleKind.Lag) is null) return null;
         return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; requesting a switchover, which pauses the poolers",

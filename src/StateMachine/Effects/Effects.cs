@@ -96,7 +96,11 @@ public sealed record PreparePoolers(long RequestIndex) : Effect;
 /// came of it.
 /// </summary>
 /// <param name="Hold">The order.</param>
-public sealed record PausePoolers(ClientHold Hold) : Effect;
+public sealed record PausePoolers(ClientHold Hold) : Effect
+{
+    /// <summary>Whether the clients stay paused if a transaction does not end in time, or if another pooler fails.</summary>
+    public bool OutlastsFailure { get; init; }
+}
 
 /// <summary>Let the clients of some poolers go on, as soon as a primary answers where they look for it; <see cref="NodeObservation.Poolers"/> has who did.</summary>
 /// <param name="Hold">The order by which they wait.</param>

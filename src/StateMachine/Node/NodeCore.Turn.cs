@@ -74,7 +74,7 @@ public sealed partial class NodeCore
         if (problems != outbox.State.Problems) outbox.State = outbox.State with { Problems = problems };
         if (FeedDecisions.ClaimsTurn(view, decision) is var claims && claims != outbox.State.Slots.ClaimsCopyTurn)
             outbox.State = outbox.State with { Slots = outbox.State.Slots with { ClaimsCopyTurn = claims } };
-        if (seen.Agent.ShutdownRequested && view.State.Handover is not null)
+        if (seen.Agent.ShutdownRequested && view.State.Handover?.IsDue(view.UnixNowMs) == true)
             outbox.State = outbox.State with { HasSwitchedForShutdown = true };
         WaitTracker? wait = WaitTracker.Observe(outbox.State.Wait, decision, view.NowMs);
         if (wait != outbox.State.Wait) outbox.State = outbox.State with { Wait = wait };

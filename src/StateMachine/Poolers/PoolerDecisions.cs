@@ -34,7 +34,9 @@ internal static class PoolerDecisions
             return Decision.Do(NodeRule.SwitchoverPrepare,
                 $"{purpose}: checking the poolers; clients are still served",
                 new PreparePoolers(requestIndex));
-        string problem = work.Problem.Length > 0 ? work.Problem
+        // A shutdown cannot be cancelled. Its pause still protects all clients but those of the failed pooler or transaction.
+        bool mustStop = view.Observed.Agent.ShutdownRequested;
+        string problem = work.Problem.Length > 0 && !mustStop ? work.Problem
             : work.Ready.Length > ClientLifecycle.Capacity ? $"{work.Ready.Length} poolers are configured, but a switchover supports at most {ClientLifecycle.Capacity}"
             : "";
         if (problem.Length > 0) return Decision.Do(NodeRule.SwitchoverClientsStay, problem, giveUp(problem));
@@ -47,7 +49,7 @@ internal static class PoolerDecisions
         return work.PausedFor == hold.Index
             ? null
             : Decision.Do(NodeRule.SwitchoverPausePoolers, $"{purpose}: pausing the poolers {string.Join(", ", asked)} and waiting for open transactions to finish",
-                new PausePoolers(hold with { Poolers = asked }));
+                new PausePoolers(hold with { Poolers = asked }) { OutlastsFailure = mustStop });
     }
 
     /// <summary>

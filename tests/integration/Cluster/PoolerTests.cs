@@ -43,16 +43,16 @@ public sealed class PoolerTests(ITestOutputHelper output)
             await ContinuedAsync(cluster, pooler);
             await RolledAsync(cluster);
             await StopPrimaryAsync(cluster);
-            PgbenchResult result = await clients.EndAsync();
-            Assert.True(result.ExitCode == 0, result.Said);
 
-            // An open transaction prevents the pause, but not the stop.
+            // An open transaction does not prevent the stop, and causes no error for the other clients.
             await using var connection = new NpgsqlConnection(pooler.ConnectionString);
             await connection.OpenAsync();
             await using var begin = new NpgsqlCommand("BEGIN; INSERT INTO paid VALUES (-3, now())", connection);
             await begin.ExecuteNonQueryAsync();
             await StopPrimaryAsync(cluster);
             await pooler.ServesAsync();
+            PgbenchResult result = await clients.EndAsync();
+            Assert.True(result.ExitCode == 0, result.Said);
         });
     }
 

@@ -161,6 +161,27 @@ public sealed class ClientHoldTests
         Assert.Equal(C, cluster.State.Leader);
     }
 
+    [Fact]
+    public void Shutdown_keeps_the_pause_when_a_transaction_does_not_end()
+    {
+        Hold();
+        Effect pause = Assert.Single(Expect("switchover.pause-poolers", Stopping(Prepared)).Effects);
+        Assert.True(Assert.IsType<PausePoolers>(pause).OutlastsFailure);
+        Expect("switchover.stop", Stopping(Prepared with { PausedFor = Held.Index, Problem = "they are busy" }));
+    }
+
+    [Fact]
+    public void Shutdown_replaces_a_later_switchover_by_an_immediate_one()
+    {
+        cluster.Accept(new ClearHandover(0, ""));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, cluster.NowMs + 86_400_000, "tomorrow"));
+        cluster.Accept(Assert.IsType<Propose>(Assert.Single(Expect("shutdown.stop-leader", Stopping()).Effects)).Command);
+        Expect("switchover.prepare", Stopping());
+    }
+
+    private NodeView Stopping(PoolerWork? work = null) => Primary(work).WithShutdownRequested(true).WithShutdownAtMs(Now)
+        .WithLease(new(cluster.Lease.Epoch, Now + cluster.State.Settings.TtlMs, false));
+
     private void ReleaseForShutdown()
     {
         cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
