@@ -25,6 +25,11 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
     /// <summary>Whether the server is PgBouncer, behind which a session keeps no state between transactions.</summary>
     public bool IsPooled { get; init; }
 
+    /// <summary>Whether the server is a proxy, which holds a new connection during a pause or a failover.</summary>
+    private bool IsProxy { get; init; }
+
+    private int ConnectSeconds => IsProxy ? 15 : 2;
+
     private string Hosts => string.Join(',', Servers);
 
     private string[] TlsOptions => Tls switch
@@ -42,7 +47,7 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
         proxy.Authorities.IsEmpty ? ServerTrust.Unknown
         : hasOwnCertificate && proxy.PoolerPort == 0 ? ServerTrust.Encrypted
         : ServerTrust.Verified)
-    { IsPooled = proxy.PoolerPort != 0 };
+    { IsProxy = true, IsPooled = proxy.PoolerPort != 0 };
 
     private static ConnectionStrings OfMembers(TlsReply cluster) => new(
         [.. cluster.Members.Where(static member => member is { Host.Length: > 0, Port: not null })
@@ -53,7 +58,7 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
     public string For(string driver, long ttlMs) => driver switch
     {
         "jdbc" => $"jdbc:postgresql://{Hosts}/?"
-            + string.Join('&', ["targetServerType=primary", "connectTimeout=2", $"socketTimeout={StatementSeconds}", .. TlsOptions])
+            + string.Join('&', ["targetServerType=primary", $"connectTimeout={ConnectSeconds}", $"socketTimeout={StatementSeconds}", .. TlsOptions])
             + (IsPooled ? "&prepareThreshold=0" : ""),
         "npgsql" => Npgsql(ttlMs),
         "node-postgres" => NodePostgres(),
@@ -68,14 +73,15 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
         [
             $"host={string.Join(',', Servers.Select(static server => server.Host))}",
             $"port={string.Join(',', ports.Distinct().Count() == 1 ? ports[..1] : ports)}",
-            "target_session_attrs=read-write connect_timeout=2 keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=8000",
+            $"target_session_attrs=read-write connect_timeout={ConnectSeconds}",
+            "keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=8000",
             .. TlsOptions,
         ]);
     }
 
     /// <summary>Npgsql cancels at its timeout, which must therefore outlast the lease. It selects a role only among several hosts.</summary>
     private string Npgsql(long ttlMs) =>
-        $"Host={Hosts};Timeout=2;Command Timeout={StatementSeconds + ((ttlMs + 999) / 1000)};Cancellation Timeout=-1"
+        $"Host={Hosts};Timeout={ConnectSeconds};Command Timeout={StatementSeconds + ((ttlMs + 999) / 1000)};Cancellation Timeout=-1"
         + (Servers.Count > 1 ? ";Target Session Attributes=primary;Host Recheck Seconds=1" : "")
         + (IsPooled ? ";No Reset On Close=true" : "")
         + Tls switch
@@ -88,7 +94,8 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
     private string NodePostgres()
     {
         if (Servers.Count > 1)
-            throw new CliException("node-postgres connects to one host only. Add an endpoint or a virtual IP; see docs/connecting.md.");
+            throw new CliException("node-postgres connects to one host only. Add an endpoint or a virtual IP; see docs/connecting.md. "
+                + "In a sandbox, use SANDBOX_PRIMARY_URL.");
         // In this driver, sslmode=require verifies the certificate.
         string[] tls = Tls == ServerTrust.Encrypted ? ["sslmode=no-verify"] : TlsOptions;
         return $"postgresql://{Hosts}/?" + string.Join('&', [$"query_timeout={StatementSeconds * 1000}", .. tls]);

@@ -110,7 +110,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
     {
         string answer = $"content-type text/plain string {cluster.Host.Version()}";
         string pools = plan.PoolerPort == 0 ? "" : $" {{ nbsrv({prefix}-pooler) gt 0 }}";
-        string pooler = plan.PoolerPort == 0 ? "" : $"\n\nbackend {prefix}-pooler\n    server pgbouncer 127.0.0.1:{plan.PoolerPort} check";
+        string pooler = plan.PoolerPort == 0 ? "" : $"\n\n{PoolerCheck()}";
         return $$"""
             # /ready is for a load balancer in front of this proxy, and also passes during a leader change.
             frontend {{prefix}}-status
@@ -126,6 +126,15 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
                 http-request return status 503 {{answer}}{{pooler}}
             """;
     }
+
+    private string PoolerCheck() => $"""
+        # A hung PgBouncer still accepts connections. A running one declines this GSSENCRequest, and logs nothing.
+        backend {prefix}-pooler
+            option tcp-check
+            tcp-check send-binary 0000000804d21630
+            tcp-check expect string N
+            server pgbouncer 127.0.0.1:{plan.PoolerPort} check inter 1s fall 2 rise 1
+        """;
 
     private string Checks() => $$"""
         # An agent delays its answer for up to 1 s while its role stays the same, so a change arrives at once.

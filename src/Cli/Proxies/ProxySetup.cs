@@ -78,9 +78,12 @@ internal sealed class ProxySetup(ProxyClient client, ProxyPlan plan, string? dir
         string own = DurableFile.TryRead(PlanFile[..^ProxyPlan.Suffix.Length] + ".cfg") ?? "";
         int[] used = [.. IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Select(static listener => listener.Port)];
         ProxyPlan? former = ProxyPlan.Load(PlanFile);
-        foreach ((int port, string option) in new[] { (plan.Port, "--port"), (plan.ReplicaPort, "--replica-port"), (plan.StatusPort, "--status-port") })
+        List<(int, string)> wanted = [(plan.Port, "--port"), (plan.ReplicaPort, "--replica-port"), (plan.StatusPort, "--status-port")];
+        // The PgBouncer of the distribution may already run, and is restarted with the new file.
+        if (HasPooler && directory is not null) wanted.Add((plan.PoolerPort, "--pgbouncer-port"));
+        foreach ((int port, string option) in wanted)
         {
-            bool isOwn = port == former?.Port || port == former?.ReplicaPort || port == former?.StatusPort;
+            bool isOwn = port == former?.Port || port == former?.ReplicaPort || port == former?.StatusPort || port == former?.PoolerPort;
             if (!isOwn && used.Contains(port) && !Regex.IsMatch(own, $@"bind :+{port}\b"))
                 throw new CliException($"Port {port} is in use. Stop the program that uses it, or choose another port with {option}.");
         }

@@ -48,6 +48,8 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
             && configuration.Contains($"string {ready.Body} "));
     }
 
+    public Task SignalPoolerAsync(string signal) => Shell.MustAsync("sh", "-c", $"kill -{signal} {pooler!.Id}");
+
     public Task<Printed> PsqlAsync(int port, string sql, string login = "user=app password=app") => Shell.RunAsync(
         $"{Product.PostgresBinaries}/psql",
         [$"host={Address} port={port} dbname=app sslmode=verify-full sslrootcert={cluster.Root}/ca.crt {login}", "-XAtc", sql]);

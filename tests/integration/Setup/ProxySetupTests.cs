@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Backups;
 using Xunit;
@@ -28,7 +30,7 @@ public sealed class ProxySetupTests
         await b.IsQuorumStandbyAsync();
 
         string application = (await cluster.MustAsync("dsn", "--driver", "npgsql", "-c", a.File)).Output.Trim();
-        Assert.Contains($"{ProxyMachine.Address}:{proxy.PoolerPort}", application);
+        Assert.Contains($"{ProxyMachine.Address}:{proxy.PoolerPort};Timeout=15;", application);
         await using (var writer = new Writer(
             [$"{application};Root Certificate={TlsClients.RootsOf(a)};Username=app;Password=app;Timeout=60;Command Timeout=120"],
             TimeSpan.FromMilliseconds(20)))
@@ -50,6 +52,12 @@ public sealed class ProxySetupTests
         await TlsClients.SaveRootsAsync(cluster, b);
         await AwaitAnswerAsync(proxy, proxy.PoolerPort, b);
 
+        await proxy.SignalPoolerAsync("STOP");
+        await Wait.UntilAsync("/ready to fail with a hung PgBouncer", async () =>
+            await Rest.SendAsync(HttpMethod.Get, $"http://{ProxyMachine.Address}:{proxy.StatusPort}/ready") is { Status: 503 });
+        await cluster.RefusedAsync("restart or stop that PgBouncer", "switchover", "--candidate", "a", "--force", "-c", b.File);
+        await proxy.SignalPoolerAsync("CONT");
+
         await cluster.MustAsync("proxy", "remove", ProxyMachine.Address, "-c", a.File);
         Assert.Equal("0", await b.SqlAsync("SELECT count(*) FROM pg_roles WHERE rolname ~ '^patroni_raft_proxy_'"));
         Assert.Contains("need a token", (await proxy.TryAsync()).Error);
@@ -60,6 +68,12 @@ public sealed class ProxySetupTests
         string token = await cluster.TokenAsync(member, "--uses", "1"), own = $"{proxy.Directory}/main.cfg";
         Assert.Contains("listen main-primary", (await proxy.TryAsync([token, "--print", .. proxy.Options])).Output);
         Assert.False(Directory.Exists(proxy.Directory));
+
+        using (var other = new TcpListener(IPAddress.Loopback, proxy.PoolerPort))
+        {
+            other.Start();
+            Assert.Contains("--pgbouncer-port", (await proxy.TryAsync([token, .. proxy.Options])).Error);
+        }
 
         Directory.CreateDirectory(proxy.Directory);
         await File.WriteAllTextAsync(own, "# the operator's file\n");
