@@ -2,6 +2,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -48,8 +49,7 @@ public static class BacklogRules
             // With a full disk, it cannot stand before it has archived.
             Collects = state.Leader != view.Self && !view.MayBeWritable && (state.Leadership is Led || isFull || view.Observed.Agent.ShutdownRequested)
                 && (view.Server is ServerStopped ? !state.Settings.Pause : data.IsStandby),
-            Defers = view is { Server: ServerStopped, Observed.Agent.ShutdownRequested: false } && data is { IsStandby: false, ShutDownCleanly: false }
-                && !isFull && !(view.NowMs - view.Observed.Archive.DueSinceMs >= RewindFirstMs),
+            Defers = !isFull && (AwaitsRewind(view, data) || YieldRules.YieldsToClients(view)),
         };
         if (ArchiveState.Of(state) is not { } archive) return order;
         WalSet discarded = archive.Discarded();
@@ -124,6 +124,10 @@ public static class BacklogRules
             ? new(ProblemCodes.ArchiveGap, $"WAL {first.Describe(archive.SegmentBytes)}{(more.IsEmpty ? "" : " and later files")} could not be "
                 + "archived, so a recovery from an older backup may end there; run 'patroni-raft archive' for the remedies")
             : null;
+
+    private static bool AwaitsRewind(NodeView view, PresentData data) =>
+        view is { Server: ServerStopped, Observed.Agent.ShutdownRequested: false } && data is { IsStandby: false, ShutDownCleanly: false }
+        && !(view.NowMs - view.Observed.Archive.DueSinceMs >= RewindFirstMs);
 
     private static ArchiveState? Next(NodeView view)
     {

@@ -14,7 +14,7 @@ public sealed record ArchiveOrder(ulong SystemIdentifier, int SegmentBytes, Time
     public SegmentRange? Writing { get; init; }
     /// <summary>Whether the member is no primary, so that the files which its archiver has left go to the backlog.</summary>
     public bool Collects { get; init; }
-    /// <summary>Whether no call begins yet, because a rewind may follow, which would have to wait for the call.</summary>
+    /// <summary>Whether no call begins yet, because it would delay a rewind or the end of a switchover.</summary>
     public bool Defers { get; init; }
     /// <summary>The complete files of <c>pg_wal</c> to add to the backlog.</summary>
     public WalSet Keep { get; init; }

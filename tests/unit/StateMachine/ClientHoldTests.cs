@@ -6,6 +6,7 @@ using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Poolers;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -177,6 +178,18 @@ public sealed class ClientHoldTests
         cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, cluster.NowMs + 86_400_000, "tomorrow"));
         cluster.Accept(Assert.IsType<Propose>(Assert.Single(Expect("shutdown.stop-leader", Stopping()).Effects)).Command);
         Expect("switchover.prepare", Stopping());
+    }
+
+    [Fact]
+    public void Former_primary_postpones_archiving_for_a_moment_while_its_clients_move()
+    {
+        bool Yields(long laterMs) => YieldRules.YieldsToClients(
+            View(A, new ServerStopped(), null, laterMs).WithLastAction(new(ActionKind.Stop, true, "", Now, "")));
+
+        Assert.False(Yields(0));
+        Hold();
+        Assert.True(Yields(0));
+        Assert.False(Yields(YieldRules.ClientsFirstMs));
     }
 
     private NodeView Stopping(PoolerWork? work = null) => Primary(work).WithShutdownRequested(true).WithShutdownAtMs(Now)
