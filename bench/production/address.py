@@ -24,6 +24,7 @@ from takeover import Patroni
 CASES = ["memory", "switchover", "stop", "slowness", "balancer", "loss", "tuning"]
 PATRONI_CASES = ["switchover", "stop", "loss"]
 BACKLOG_SEGMENTS = 20
+WARM_UP_SECONDS = 10
 
 
 def install_slow_archive() -> Path:
@@ -72,8 +73,11 @@ class Cases:
         for _ in range(min(runs, self.options.patroni_runs) if self.patroni else runs):
             for title, event in events.items():
                 primary = self.settle()
+                # After the previous event, the former primary archives its backlog and the new one reads the repository.
+                time.sleep(1)
+                wait("pgBackRest", lambda: subprocess.run(["pgrep", "pgbackrest"], capture_output=True).returncode == 1)
                 # The event begins at any moment between two lease renewals.
-                time.sleep(1 + random.uniform(0, 10 if self.patroni else 1))
+                time.sleep(random.uniform(0, 10 if self.patroni else 1))
                 client.errors, load.errors, self.since = [], [], time.monotonic()
                 event(primary)
                 pauses[title].append(client.longest_pause(self.since))
@@ -160,16 +164,27 @@ class Cases:
 
     def tuning(self) -> None:
         self.load_data(self.options.scale)
-        rates: dict[str, list[float]] = {"true": [], "false": []}
-        for is_tuned in ("true", "false", "false", "true"):
+        self.settle().sql("CREATE EXTENSION pg_prewarm")
+        cold, warm = {"true": 0.0, "false": 0.0}, {"true": 0.0, "false": 0.0}
+        for is_tuned in ("true", "false", "false", "true") * self.options.tuning_rounds:
             self.cluster.configure(f"--set=auto_tune={is_tuned}")
             self.cluster.healthy().command("stop-cluster", "--force")
             self.cluster.hosts[0].command("start-cluster")
             buffers = self.settle().sql("SHOW shared_buffers")
-            throughput(self.pooled, self.options.seconds // 3)
-            rates[is_tuned].append(throughput(self.pooled, self.options.seconds))
-            print(f"pgbench with shared_buffers = {buffers}: {rates[is_tuned][-1]:.0f} transactions a second")
-        print(f"Tuned against stock settings: {sum(rates['true']) / sum(rates['false']):.2f}")
+            first = throughput(self.pooled, WARM_UP_SECONDS)
+            self.warm_up()
+            later = throughput(self.pooled, self.options.seconds)
+            cold[is_tuned] += first
+            warm[is_tuned] += later
+            print(f"shared_buffers = {buffers}: {first:.0f} transactions a second after the start, and {later:.0f} warm")
+        for title, rates in (("after the start", cold), ("warm", warm)):
+            print(f"Tuned against stock settings, {title}: {rates['true'] / rates['false']:.2f}")
+
+    def warm_up(self) -> None:
+        """Fills the buffer caches, and lets the pooled backends map their pages."""
+        for host in self.cluster.hosts:
+            host.sql("SELECT pg_prewarm('pgbench_accounts'), pg_prewarm('pgbench_accounts_pkey')")
+        throughput(self.pooled, WARM_UP_SECONDS, "--select-only")
 
 
 def main() -> None:
@@ -183,6 +198,7 @@ def main() -> None:
     parser.add_argument("--idle-seconds", type=int, default=90)
     parser.add_argument("--scale", type=int, default=200, help="pgbench's scale for the tuning; 200 is 3 GB")
     parser.add_argument("--seconds", type=int, default=30, help="the length of each pgbench run for the tuning")
+    parser.add_argument("--tuning-rounds", type=int, default=1, help="each round has four pgbench runs")
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.patroni and "tuning" in options.cases:

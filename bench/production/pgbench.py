@@ -10,8 +10,8 @@ PGBENCH = f"{BIN_DIR}/pgbench"
 CLIENTS = 4
 
 
-def throughput(connection_string: str, seconds: int) -> float:
-    printed = run(PGBENCH, "-n", f"-c{CLIENTS}", f"-T{seconds}", connection_string)
+def throughput(connection_string: str, seconds: int, *options: str) -> float:
+    printed = run(PGBENCH, "-n", f"-c{CLIENTS}", f"-T{seconds}", *options, connection_string)
     return float(re.findall(r"tps = ([\d.]+)", printed)[0])
 
 
