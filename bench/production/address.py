@@ -73,7 +73,7 @@ class Cases:
         for _ in range(min(runs, self.options.patroni_runs) if self.patroni else runs):
             for title, event in events.items():
                 primary = self.settle()
-                # After the previous event, the former primary archives its backlog and the new one reads the repository.
+                # After an event, the former primary archives its backlog and the new one reads the repository.
                 time.sleep(1)
                 wait("pgBackRest", lambda: subprocess.run(["pgrep", "pgbackrest"], capture_output=True).returncode == 1)
                 # The event begins at any moment between two lease renewals.
@@ -176,7 +176,7 @@ class Cases:
             later = throughput(self.pooled, self.options.seconds)
             cold[is_tuned] += first
             warm[is_tuned] += later
-            print(f"shared_buffers = {buffers}: {first:.0f} transactions a second after the start, and {later:.0f} warm")
+            print(f"shared_buffers = {buffers}: {first:.0f} transactions a second at first, and {later:.0f} warm")
         for title, rates in (("after the start", cold), ("warm", warm)):
             print(f"Tuned against stock settings, {title}: {rates['true'] / rates['false']:.2f}")
 
