@@ -2,7 +2,6 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -27,6 +26,9 @@ public static class BacklogRules
     /// <summary>How long a crashed primary leaves its backlog alone, so that its rewind can begin first.</summary>
     private const long RewindFirstMs = 15_000;
 
+    /// <summary>How long a stopped primary leaves its last WAL unarchived while paused clients move to its successor.</summary>
+    internal const long ClientsFirstMs = 1_000;
+
     /// <summary>The order for the backlog; null if nothing may be done with it.</summary>
     public static ArchiveOrder? OrderOf(NodeView view)
     {
@@ -49,7 +51,7 @@ public static class BacklogRules
             // With a full disk, it cannot stand before it has archived.
             Collects = state.Leader != view.Self && !view.MayBeWritable && (state.Leadership is Led || isFull || view.Observed.Agent.ShutdownRequested)
                 && (view.Server is ServerStopped ? !state.Settings.Pause : data.IsStandby),
-            Defers = !isFull && (AwaitsRewind(view, data) || YieldRules.YieldsToClients(view)),
+            Defers = !isFull && (AwaitsRewind(view, data) || YieldsToClients(view)),
         };
         if (ArchiveState.Of(state) is not { } archive) return order;
         WalSet discarded = archive.Discarded();
@@ -124,6 +126,14 @@ public static class BacklogRules
             ? new(ProblemCodes.ArchiveGap, $"WAL {first.Describe(archive.SegmentBytes)}{(more.IsEmpty ? "" : " and later files")} could not be "
                 + "archived, so a recovery from an older backup may end there; run 'patroni-raft archive' for the remedies")
             : null;
+
+    /// <summary>
+    /// Whether this former primary postpones archiving. A proxy on its host, or a successor on shared hardware, needs
+    /// the processors.
+    /// </summary>
+    internal static bool YieldsToClients(NodeView view) =>
+        view.Memory.Clients.Former == view.Self && view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: true } stop
+        && view.NowMs - stop.EndedMs < ClientsFirstMs;
 
     private static bool AwaitsRewind(NodeView view, PresentData data) =>
         view is { Server: ServerStopped, Observed.Agent.ShutdownRequested: false } && data is { IsStandby: false, ShutDownCleanly: false }

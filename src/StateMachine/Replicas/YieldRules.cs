@@ -12,14 +12,6 @@ internal static class YieldRules
     /// <summary>The longest such wait, from the start of the election. A promotion usually ends sooner.</summary>
     internal const long YieldMs = 400;
 
-    /// <summary>How long a stopped primary leaves its last WAL unarchived while paused clients move to its successor.</summary>
-    internal const long ClientsFirstMs = 1_000;
-
-    /// <summary>Whether this former primary postpones archiving. A proxy on its host, or a successor on shared hardware, needs the processors.</summary>
-    internal static bool YieldsToClients(NodeView view) =>
-        view.Memory.Clients.Former == view.Self && view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: true } stop
-        && view.NowMs - stop.EndedMs < ClientsFirstMs;
-
     /// <summary>The only member that can win, after a clean shutdown of the primary; null in any other election.</summary>
     internal static NodeName? SoleCandidate(ClusterState state, Vacancy vacancy) =>
         vacancy is { Reason: VacancyReason.Switchover or VacancyReason.Shutdown, RequiredLsn.IsValid: true, Former: null }

@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
@@ -6,7 +7,6 @@ using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Poolers;
-using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -183,13 +183,13 @@ public sealed class ClientHoldTests
     [Fact]
     public void Former_primary_postpones_archiving_for_a_moment_while_its_clients_move()
     {
-        bool Yields(long laterMs) => YieldRules.YieldsToClients(
+        bool Yields(long laterMs) => BacklogRules.YieldsToClients(
             View(A, new ServerStopped(), null, laterMs).WithLastAction(new(ActionKind.Stop, true, "", Now, "")));
 
         Assert.False(Yields(0));
         Hold();
         Assert.True(Yields(0));
-        Assert.False(Yields(YieldRules.ClientsFirstMs));
+        Assert.False(Yields(BacklogRules.ClientsFirstMs));
     }
 
     private NodeView Stopping(PoolerWork? work = null) => Primary(work).WithShutdownRequested(true).WithShutdownAtMs(Now)
