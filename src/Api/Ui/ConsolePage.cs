@@ -36,7 +36,8 @@ internal sealed class ConsolePage
     /// <param name="state">Who they are.</param>
     /// <param name="isHttps">Whether the page is served over HTTPS.</param>
     public string PolicyFor(ClusterState state, bool isHttps = false) =>
-        string.Join(' ', [policy, .. Origins.OfCluster(state, isHttps).Where(static origin => !origin.Contains('['))]);
+        string.Join(' ', [policy, .. Origins.OfCluster(state, isHttps).Concat(isHttps ? [] : Origins.OfPlainReaders(state))
+            .Where(static origin => !origin.Contains('['))]);
 
     private static string Resource(string name)
     {

@@ -33,6 +33,15 @@ internal sealed class Origins(ApiContext api, AccessControl access)
         }
     }
 
+    /// <summary>
+    /// The HTTP origins of the nodes that advertise HTTPS. With managed TLS, they serve anonymous reads to a browser
+    /// that lacks the CA.
+    /// </summary>
+    public static IEnumerable<string> OfPlainReaders(ClusterState state) =>
+        from origin in OfCluster(state)
+        where origin.StartsWith("https:", StringComparison.Ordinal)
+        select $"http://{new Uri(origin).Authority}";
+
     private Task Judge(HttpContext context, RequestDelegate next)
     {
         HttpRequest request = context.Request;
@@ -45,7 +54,9 @@ internal sealed class Origins(ApiContext api, AccessControl access)
                 : Reply.Text(context, StatusCodes.Status403Forbidden,
                     $"changes through the host name {request.Host.Host} need restapi.authentication. Set it, or open the console by IP address");
         }
-        if (OfCluster(api.View.State, request.IsHttps).Contains(origin, StringComparer.OrdinalIgnoreCase))
+        IEnumerable<string> known = OfCluster(api.View.State, request.IsHttps);
+        if (HttpMethods.IsGet(request.Method) && !request.IsHttps) known = known.Concat(OfPlainReaders(api.View.State));
+        if (known.Contains(origin, StringComparer.OrdinalIgnoreCase))
         {
             IHeaderDictionary headers = context.Response.Headers;
             headers.AccessControlAllowOrigin = origin;

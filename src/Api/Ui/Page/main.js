@@ -5,17 +5,21 @@ let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], report
 /** The key "raft" of each member's own status. Empty for a member that this browser cannot reach. */
 const ownStatus = new Map();
 
+/** A browser that shows this page over HTTP may lack the cluster's CA. A read never carries the password. */
+const readFrom = (base, path) => read(path, { base }).catch(error =>
+  location.protocol === 'http:' && base.startsWith('https:') ? read(path, { base: base.replace('https:', 'http:') }) : Promise.reject(error));
+
 function readOwnStatus(peers) {
   for (const [name, peer] of Object.entries(peers)) {
     if (peer.kind === 'witness') continue;
-    status(name === seen.self ? at : urlOf(peer)).then(found => found.raft, () => ({})).then(raft => ownStatus.set(name, raft));
+    readFrom(name === seen.self ? at : urlOf(peer), 'patroni').then(found => found.raft, () => ({})).then(raft => ownStatus.set(name, raft));
   }
 }
 
 /** Only the primary knows the contents of the repository. */
 async function readBackups({ peers, leader }) {
   const own = await read('backups');
-  return !own.enabled || own.repository || !peers[leader] ? own : read('backups', { base: urlOf(peers[leader]) }).catch(() => own);
+  return !own.enabled || own.repository || !peers[leader] ? own : readFrom(urlOf(peers[leader]), 'backups').catch(() => own);
 }
 
 const utcTime = unixMs => `${new Date(unixMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
