@@ -18,7 +18,9 @@ public sealed partial class InstanceController : IDisposable
     private static readonly TimeSpan RecentProof = TimeSpan.FromMilliseconds(10);
     private const int LogRead = 16 * 1024;
     private static readonly TimeSpan CollectorLimit = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DeadlockInterval = TimeSpan.FromMilliseconds(500);
 
+    private readonly ShutdownDeadlock deadlock = new();
     private readonly Lock gate = new();
     private readonly Lock fenceGate = new();
     private readonly DataHome home;
@@ -199,10 +201,20 @@ public sealed partial class InstanceController : IDisposable
         }
     }
 
-    /// <summary>Asks for a fast shutdown without waiting for it.</summary>
+    /// <summary>Asks for a fast shutdown without waiting for it. Repeated calls end a <see cref="ShutdownDeadlock"/>.</summary>
     public void RequestFastShutdown()
     {
-        if (Current is { } running) Send(running, Libc.SigInt);
+        if (Current is not { } running) return;
+        Send(running, Libc.SigInt);
+        EndDeadlock(running);
+    }
+
+    /// <summary>The server has crashed and will write no shutdown checkpoint, so an immediate shutdown loses nothing.</summary>
+    private void EndDeadlock(Postmaster running)
+    {
+        if (!deadlock.IsConfirmed(running.Pid)) return;
+        LogDeadlock(running.Pid);
+        Send(running, Libc.SigQuit);
     }
 
     /// <summary>
@@ -255,7 +267,9 @@ public sealed partial class InstanceController : IDisposable
             LogStop(running.Pid, NameText.Words(mode));
             if (Send(running, mode == StopMode.Fast ? Libc.SigInt : Libc.SigQuit) is SignalResult.Refused refused && !running.HasExited)
                 return new StopResult.Refused(refused.Reason);
-            await Task.WhenAny(running.Exited, Task.Delay(timeout, cancellation));
+            Task ended = Task.WhenAny(running.Exited, Task.Delay(timeout, cancellation));
+            while (await Task.WhenAny(ended, Task.Delay(DeadlockInterval, CancellationToken.None)) != ended)
+                EndDeadlock(running);
             cancellation.ThrowIfCancellationRequested();
             if (!running.HasExited) return new StopResult.TimedOut(Scan());
         }
@@ -375,6 +389,9 @@ public sealed partial class InstanceController : IDisposable
     private partial void LogPromote(int pid, Epoch epoch);
     [LoggerMessage(Level = LogLevel.Information, Message = "Stopping postmaster {Pid} ({Mode} shutdown)")]
     private partial void LogStop(int pid, string mode);
+    [LoggerMessage(Level = LogLevel.Warning,
+        Message = "Postmaster {Pid} cannot finish a fast shutdown after a crash; requesting an immediate shutdown")]
+    private partial void LogDeadlock(int pid);
     [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL in {DataDir} stopped after {ElapsedMs:F1} ms")]
     private partial void LogStopped(string dataDir, double elapsedMs);
     [LoggerMessage(Level = LogLevel.Warning, Message = "Fenced PostgreSQL in {DataDir}: killed all {Killed} processes in "
