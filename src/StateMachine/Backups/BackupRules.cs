@@ -10,6 +10,9 @@ public static class BackupRules
 {
     private const long FirstRetryMs = 10_000, LongestRetryMs = 3_600_000;
 
+    /// <summary>How many interruptions lengthen the delay of a full backup that the cluster lacks.</summary>
+    private const int MostUrgentInterruptions = 2;
+
     /// <summary>Why a run cannot start now, or null.</summary>
     public static string? WhyNotStarted(ClusterState state, BackupKind kind) => state switch
     {
@@ -51,7 +54,11 @@ public static class BackupRules
             ? runs is [.., { Status: BackupStatus.Cancelled } cancelled] ? cancelled.ChangedUnixMs + LongestRetryMs : backups.SinceUnixMs
             : BackupSettings.Next(verifies ? settings.VerifySchedule : kind == BackupKind.Full ? settings.FullSchedule : settings.Schedule,
                 runs.LastOrDefault(run => IsSettled(run) && (kind != BackupKind.Full || run.Kind == kind))?.ChangedUnixMs ?? backups.SinceUnixMs);
-        int failures = runs.Length - 1 - Array.FindLastIndex(runs, run => IsSettled(run) || run.Id < backups.FullDueIndex);
+        BackupRun[] unsettled = runs[(Array.FindLastIndex(runs, run => IsSettled(run) || run.Id < backups.FullDueIndex) + 1)..];
+        // An interruption counts, because the load of the run may have caused the failover. But a series of failovers
+        // must not leave the cluster without any usable backup for long.
+        int interruptions = unsettled.Count(static run => run.Status == BackupStatus.Interrupted);
+        int failures = unsettled.Length - (backups.FullDue is null ? 0 : Math.Max(0, interruptions - MostUrgentInterruptions));
         return due is not { } time || failures == 0 ? due
             : Math.Max(time, runs[^1].ChangedUnixMs + Math.Min(FirstRetryMs << (2 * Math.Min(failures - 1, 5)), LongestRetryMs));
     }

@@ -74,6 +74,26 @@ public sealed class BackupRulesTests
     }
 
     [Fact]
+    public void Interruptions_delay_a_missing_backup_briefly_and_a_scheduled_one_like_failures()
+    {
+        void Interrupt(BackupKind kind, BackupCause cause, params int[] delays)
+        {
+            foreach (int seconds in delays)
+            {
+                Run(kind, cause, BackupStatus.Interrupted);
+                cluster.ClockMs += (seconds * 1000) - 100;
+                Assert.Null(Due);
+                cluster.ClockMs += 100;
+            }
+            Run(kind, cause);
+        }
+
+        Interrupt(BackupKind.Full, BackupCause.Setup, 10, 40, 40, 40);
+        cluster.ClockMs += HourMs;
+        Interrupt(BackupKind.Diff, BackupCause.Schedule, 10, 40, 160, 640);
+    }
+
+    [Fact]
     public void The_primary_audits_the_repository_also_during_a_long_backup()
     {
         var tracker = new BackupTracker();
