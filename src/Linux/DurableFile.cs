@@ -23,7 +23,15 @@ public static class DurableFile
 
     /// <summary>The same for a file that may hold anything.</summary>
     /// <exception cref="IOException">Nothing was changed, or the change may not be durable; the message names the path.</exception>
-    public static void Write(string path, ReadOnlySpan<byte> content, UnixFileMode mode)
+    public static void Write(string path, ReadOnlySpan<byte> content, UnixFileMode mode) =>
+        Replace(path, content, mode, flushes: true);
+
+    /// <summary>Replaces a private file whole, without waiting for the disk. A power loss can leave it old or empty.</summary>
+    /// <exception cref="IOException">Nothing was changed.</exception>
+    public static void WriteUnflushed(string path, string content) =>
+        Replace(path, Encoding.UTF8.GetBytes(content), UnixFileMode.UserRead | UnixFileMode.UserWrite, flushes: false);
+
+    private static void Replace(string path, ReadOnlySpan<byte> content, UnixFileMode mode, bool flushes)
     {
         string temporary = path + ".tmp";
         Written.TryRemove(path, out _);
@@ -36,10 +44,10 @@ public static class DurableFile
         }))
         {
             stream.Write(content);
-            Flush(stream);
+            if (flushes) Flush(stream);
         }
         File.Move(temporary, path, overwrite: true);
-        FsyncDirectory(Path.GetDirectoryName(path)!);
+        if (flushes) FsyncDirectory(Path.GetDirectoryName(path)!);
     }
 
     /// <summary>

@@ -19,7 +19,11 @@ public static class PassFile
     public static bool Write(string path, ImmutableArray<PassFileEntry> entries)
     {
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        return DurableFile.WriteIfChanged(path, Format(entries));
+        string content = Format(entries);
+        if (DurableFile.ReadOrNull(path) == content) return false;
+        // The file is written before every start of a standby or a tool. During a switchover, clients wait for this write.
+        DurableFile.WriteUnflushed(path, content);
+        return true;
     }
 
     /// <summary>The content: any database, exactly that server and user. Of two passwords, the one that the server accepted last.</summary>
