@@ -26,10 +26,10 @@ public static class DurableFile
     public static void Write(string path, ReadOnlySpan<byte> content, UnixFileMode mode) =>
         Replace(path, content, mode, flushes: true);
 
-    /// <summary>Replaces a private file whole, without waiting for the disk. A power loss can leave it old or empty.</summary>
+    /// <summary>Replaces a file whole, without waiting for the disk. A power loss can leave it old or empty.</summary>
     /// <exception cref="IOException">Nothing was changed.</exception>
-    public static void WriteUnflushed(string path, string content) =>
-        Replace(path, Encoding.UTF8.GetBytes(content), UnixFileMode.UserRead | UnixFileMode.UserWrite, flushes: false);
+    public static void WriteUnflushed(string path, string content, UnixFileMode mode) =>
+        Replace(path, Encoding.UTF8.GetBytes(content), mode, flushes: false);
 
     private static void Replace(string path, ReadOnlySpan<byte> content, UnixFileMode mode, bool flushes)
     {

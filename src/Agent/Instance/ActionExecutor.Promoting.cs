@@ -40,11 +40,26 @@ public sealed partial class ActionExecutor
         // The abandoned promotion may have archived this segment as .partial, and a command that refuses to overwrite would then fail
         // forever. PostgreSQL makes no .partial file of a segment that is marked as archived. Recovery reads the new timeline's copy.
         if (action.Skips?.LastSegment is { } last) new ArchiveStatus(instance.Settings.DataDir).Skip(last);
+        SkipForkSegments(context);
         var mark = new PromotionMarkFile(action.Epoch, action.From ?? context.Timeline, self, context.Incarnation);
         if (instance.Controller.Current is not { } postmaster) return new($"PostgreSQL in {instance.Settings.DataDir} is not running");
         if (instance.Controller.Promote(mark) is SignalResult.Refused refused) return new(refused.Reason);
         interrupts = true;
         return await AwaitPromotionAsync(postmaster, context.Limits.Promotion, cancellation);
+    }
+
+    /// <summary>A failure only endangers later archiving, so the promotion continues.</summary>
+    private void SkipForkSegments(ActionContext context)
+    {
+        if (context.SegmentBytes == 0) return;
+        try
+        {
+            new ArchiveStatus(instance.Settings.DataDir).SkipForkSegments(context.Timeline, context.SegmentBytes);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            LogHook("Marking the last segments of earlier timelines", ErrorText.Of(error));
+        }
     }
 
     /// <summary>Every process of a server that is started with the names has them. Names that were proven earlier have been in the file since.</summary>

@@ -30,6 +30,9 @@ public sealed record ActionContext(ClusterState State, InstanceStatus? Status, T
 
     /// <summary>The time limits that the core has chosen for the action.</summary>
     public ActionLimits Limits { get; init; } = ActionLimits.None;
+
+    /// <summary>The size of a WAL segment; 0 if it is not known.</summary>
+    public int SegmentBytes { get; init; }
 }
 
 /// <summary>How an action went: null for success, else one sentence.</summary>

@@ -280,7 +280,7 @@ internal sealed partial class NodeDriver(
         NodeAction action = launch.Action;
         var context = new ActionContext(view.State, parts.Looks.Latest?.Status, (view.Server as StandbyServer)?.Timeline ?? default,
             (view.Data as PresentData)?.Incarnation ?? default)
-        { FeedStandbys = view.Memory.Slots.FeedStandbys };
+        { FeedStandbys = view.Memory.Slots.FeedStandbys, SegmentBytes = view.Observed.Postgres.SegmentBytes };
         parts.Requests.Change(requests => requests.Before(action));
         Task copyWritten = parts.Configuration.CopyWritten, restoreWritten = parts.Restores.Written;
         parts.Actions.Launch(action.Kind, action.CopiedLeader, ActionContexts.ContextOf(view.State),

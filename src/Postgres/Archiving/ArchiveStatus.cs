@@ -1,6 +1,7 @@
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Archiving;
@@ -57,6 +58,23 @@ public sealed class ArchiveStatus(string dataDir)
 
     /// <summary>Marks a segment that is not complete, so that a promotion does not archive it as <c>.partial</c>.</summary>
     public void Skip(string name) => DurableFile.Write(Path.Combine(directory, name + ".done"), "", DataFileMode.Of(dataDir));
+
+    /// <summary>
+    /// Marks the incomplete last segments of a timeline's ancestors as archived, unless they already wait. Their valid
+    /// part is in the first segment of the next timeline. A standby just deletes such a file, but a primary archives
+    /// it first (XLogArchiveCheckDone). If the archive has another member's copy, archiving then fails without end.
+    /// </summary>
+    public void SkipForkSegments(TimelineId timeline, int segmentBytes)
+    {
+        string history = DurableFile.ReadOrNull(Path.Combine(wal, TimelineHistory.FileName(timeline))) ?? "";
+        foreach (TimelineSwitch fork in TimelineHistory.Parse(timeline, history)?.Ancestors ?? [])
+        {
+            string name = Divergence.SegmentName(fork.Timeline, fork.SwitchPoint, segmentBytes);
+            string mark = Path.Combine(directory, name);
+            if (File.Exists(Path.Combine(wal, name)) && !File.Exists(mark + ".ready") && !File.Exists(mark + ".done"))
+                DurableFile.WriteUnflushed(mark + ".done", "", DataFileMode.Of(dataDir));
+        }
+    }
 
     /// <summary>History files come first, because a promotion elsewhere needs them to choose its timeline.</summary>
     internal static IReadOnlyList<string> InOrder(IEnumerable<string> names) =>

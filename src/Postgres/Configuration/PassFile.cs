@@ -22,7 +22,7 @@ public static class PassFile
         string content = Format(entries);
         if (DurableFile.ReadOrNull(path) == content) return false;
         // The file is written before every start of a standby or a tool. During a switchover, clients wait for this write.
-        DurableFile.WriteUnflushed(path, content);
+        DurableFile.WriteUnflushed(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite);
         return true;
     }
 

@@ -50,6 +50,34 @@ public sealed class ArchiveGapTests
         Assert.Equal(4096, archive.LengthOf(waiting[0]));
     });
 
+    [Fact]
+    public Task A_leftover_segment_of_an_earlier_timeline_does_not_block_the_archiver() =>
+        GatedArchive.RunAsync(TwoCopies, restores: true, async (cluster, archive) =>
+        {
+            TestNode old = await cluster.PrimaryAsync();
+            old.SignalAgent(ProcessControl.SigTerm);
+            await old.AgentExitAsync();
+            await cluster.OtherPrimaryAsync(old);
+            await archive.SettleAsync();
+            await archive.RecycleAsync();
+            // The member has to catch up from the archive, so no WAL receiver marks its last segment as archived.
+            old.Start();
+            await cluster.WholeAsync();
+            // This stands for the copy that another member has archived.
+            string partial = Directory.GetFiles(archive.Directory, "*.partial").Single();
+            File.Copy(partial, Path.ChangeExtension(partial, null));
+
+            await cluster.SwitchOverAsync();
+            await archive.RecycleAsync();
+
+            await archive.IsCompleteAsync();
+        }, static (dynamic, _) =>
+        {
+            dynamic["postgresql"]!["use_slots"] = false;
+            // A restartpoint would remove the segment before the promotion.
+            dynamic["postgresql"]!["parameters"]!["max_wal_size"] = "1GB";
+        });
+
     /// <summary>Without slots, the standby removes the unarchived segments.</summary>
     [Fact]
     public Task A_returning_primary_closes_the_gap_after_its_rewind() => GatedArchive.RunAsync(TwoCopies, restores: false, async (cluster, archive) =>
