@@ -58,9 +58,15 @@ class Cases:
     def settle(self) -> Host:
         """Waits until the standbys and the archive have caught up, and returns the primary."""
         primary = self.cluster.healthy()
-        wait("the standbys and the archive", lambda: primary.sql("""
-            SELECT count(*) = 2 AND NOT EXISTS (SELECT FROM pg_ls_archive_statusdir() WHERE name ~ 'ready')
-            FROM pg_stat_replication WHERE pg_current_wal_lsn() - replay_lsn < 1000000""") == "t")
+
+        def has_caught_up() -> bool:
+            if self.patroni:
+                self.patroni.unblock_archiver(primary)
+            return primary.sql("""
+                SELECT count(*) = 2 AND NOT EXISTS (SELECT FROM pg_ls_archive_statusdir() WHERE name ~ 'ready')
+                FROM pg_stat_replication WHERE pg_current_wal_lsn() - replay_lsn < 1000000""") == "t"
+
+        wait("the standbys and the archive", has_caught_up)
         return primary
 
     def measure(self, target: str, runs: int, events: dict[str, Callable[[Host], object]]) -> None:
@@ -111,11 +117,18 @@ class Cases:
             primary.command("switchover", "--force", "--candidate", candidate.name)
         wait("the new primary", lambda: candidate.get("/primary"))
 
-    def switchover(self) -> None:
-        self.measure(self.pooled, self.options.runs, {"Switchover": self.switch_over})
-
-    def stop(self) -> None:
-        self.measure(self.pooled, self.options.runs, {"Stop of the primary's service": Host.stop})
+    def run_all(self, cases: list[str]) -> None:
+        """Switchovers and stops alternate, so that a drift of the machine's speed affects both alike."""
+        changes: dict[str, tuple[str, Callable[[Host], object]]] = {
+            "switchover": ("Switchover", self.switch_over),
+            "stop": ("Stop of the primary's service", Host.stop),
+        }
+        planned = [case for case in cases if case in changes]
+        for case in cases:
+            if case not in planned:
+                getattr(self, case)()
+            elif case == planned[0]:
+                self.measure(self.pooled, self.options.runs, dict(changes[name] for name in planned))
 
     def loss(self) -> None:
         def lose(primary: Host) -> None:
@@ -210,14 +223,11 @@ def main() -> None:
     os.chdir(options.inside)
     cases = Cases(options)
     print("| Case | System | Runs | Pause, median | Maximum | Client errors | Read-only errors |\n" + "|---" * 7 + "|")
-    for case in options.cases:
-        getattr(cases, case)()
+    cases.run_all(options.cases)
     if options.patroni:
         cases.patroni = Patroni(cases.cluster, options.patroni)
         cases.proxy.adapt_to_patroni()
-        for case in options.cases:
-            if case in PATRONI_CASES:
-                getattr(cases, case)()
+        cases.run_all([case for case in options.cases if case in PATRONI_CASES])
 
 
 if __name__ == "__main__":

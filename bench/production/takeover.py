@@ -64,6 +64,14 @@ class Patroni:
                     f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
                     f"--listen-client-urls={client}", f"--advertise-client-urls={client}")
 
+    def unblock_archiver(self, primary: Host) -> None:
+        """Two members can try to archive different copies of a timeline's last segment. The second never succeeds."""
+        name = primary.sql("SELECT last_failed_wal FROM pg_stat_archiver "
+                           "WHERE last_failed_wal < left(pg_walfile_name(pg_current_wal_lsn()), 8)")
+        mark = primary.data / f"pg_wal/archive_status/{name}.ready"
+        if mark.exists():
+            mark.rename(mark.with_suffix(".done"))
+
     def switch_over(self, primary: Host, candidate: Host) -> None:
         run(*primary.prefix, f"{self.program}ctl", "-c", primary.disk / "patroni.yml", "switchover", "--force",
             "--candidate", candidate.name)
