@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Network;
 using Patroni.Raft.ChaosTests.PowerCuts;
@@ -21,18 +23,17 @@ public sealed class PowerCutTests
         string earlier = Settings.Has("CHAOS_RESUME") ? await File.ReadAllTextAsync(Settings.Text("CHAOS_RESUME", "")) : "";
 
         await using var sweeper = new Sweeper(new Report());
-        foreach (string[] name in chosen.Split(',').Select(static name => name.Split('/', 3)))
+        IEnumerable<string[]> names = chosen.Split(',').Select(static name => name.Split('/', 3));
+        foreach (IGrouping<string, string[]> group in names.GroupBy(static name => name[0]))
         {
-            Procedure procedure = Assert.Single(Procedure.All, one => one.Name == name[0]);
-            if (name is [_, var nodes, var write])
-            {
-                if (await sweeper.RunAsync(procedure, new(write, nodes == "all")) is { WasCut: false })
-                    sweeper.Failures.Add($"{procedure.Name} has no write {write}");
-                continue;
-            }
-            IEnumerable<PowerCut> open = (await sweeper.FindCutsAsync(procedure, Settings.Text("CHAOS_SEED", "1")))
-                .Where(cut => !earlier.Contains($"passed {procedure.Name}/{cut} ", StringComparison.Ordinal));
-            foreach (PowerCut cut in open.Take(limit)) await sweeper.RunAsync(procedure, cut);
+            Procedure procedure = Assert.Single(Procedure.All, one => one.Name == group.Key);
+            IEnumerable<PowerCut> named = group.Where(static name => name.Length == 3)
+                .Select(static name => new PowerCut(name[2], HitsAll: name[1] == "all"));
+            foreach (PowerCut cut in await sweeper.SweepAsync(procedure, named))
+                sweeper.Failures.Add($"{procedure.Name} has no write {cut.Write}");
+            if (group.All(static name => name.Length == 3)) continue;
+            List<PowerCut> cuts = await sweeper.FindCutsAsync(procedure, earlier);
+            await sweeper.SweepAsync(procedure, Choose(procedure, cuts, earlier, limit));
         }
         Assert.True(sweeper.Failures.Count == 0, string.Join('\n', sweeper.Failures));
     }
@@ -57,4 +58,19 @@ public sealed class PowerCutTests
             Assert.Equal(epoch, await primary.EpochAsync());
             Assert.Equal(40, await primary.SqlAsync<long>("SELECT count(*) FROM unreplicated"));
         });
+
+    /// <summary>The cuts for this run, in their given order. A new write does not change the rank of others.</summary>
+    private static IEnumerable<PowerCut> Choose(Procedure procedure, List<PowerCut> cuts, string earlier, int limit)
+    {
+        string seed = Settings.Text("CHAOS_SEED", "1");
+        ulong parts = (ulong)Settings.Number("CHAOS_PARTS", 1), part = (ulong)Settings.Number("CHAOS_PART", 1);
+        Assert.InRange(part, 1UL, parts);
+        ulong Rank(PowerCut cut) => BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes($"{seed} {cut}")));
+
+        return cuts.Intersect(cuts
+            .Where(cut => Rank(cut) % parts == part - 1)
+            .Where(cut => !earlier.Contains($"passed {procedure.NameOf(cut)} ", StringComparison.Ordinal))
+            .OrderBy(Rank)
+            .Take(limit));
+    }
 }

@@ -11,7 +11,7 @@ namespace Patroni.Raft.Tests.Shared;
 /// </summary>
 internal sealed partial class Writer : IAsyncDisposable
 {
-    private static readonly TimeSpan ReconnectPause = TimeSpan.FromMilliseconds(50), StandbyPause = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan StandbyPause = TimeSpan.FromMilliseconds(10);
     private readonly CancellationTokenSource ending = new();
     private readonly SemaphoreSlim mayWrite;
     private readonly ConcurrentQueue<(long Row, long At)> acknowledged = new();
@@ -34,6 +34,8 @@ internal sealed partial class Writer : IAsyncDisposable
         mayWrite = new(this.sessions.Length);
         work = Task.WhenAll(this.sessions.Select(session => Task.Run(() => RunAsync(session))));
     }
+
+    public TimeSpan ReconnectPause { get; init; } = TimeSpan.FromMilliseconds(50);
 
     public long Acknowledged => Interlocked.Read(ref acknowledgedCount);
     public int Failed => failures.Count;

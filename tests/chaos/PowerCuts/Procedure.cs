@@ -25,6 +25,8 @@ internal sealed record Procedure(string Name, int Members, Func<Trial, Task> Run
         new("upgrade", 3, UpgradeAsync, 100),
     ];
 
+    public string NameOf(PowerCut? cut) => $"{Name}/{cut?.ToString() ?? "undisturbed"}";
+
     private static async Task SetUpAsync(Trial trial)
     {
         SweepCluster cluster = trial.Cluster;
@@ -108,7 +110,7 @@ internal sealed record Procedure(string Name, int Members, Func<Trial, Task> Run
     {
         SweepCluster cluster = trial.Cluster;
         (ChaosNode primary, ChaosNode standby, _) = await RolesAsync(trial);
-        await cluster.MustAsync(primary, BackupSetup(trial));
+        if (!Directory.Exists(Repository(trial))) await cluster.MustAsync(primary, BackupSetup(trial));
         // The restore discards later commits on purpose.
         await cluster.Writer.PauseAsync();
         await cluster.MustAsync(primary, "restore", "--latest", "--force");
@@ -133,13 +135,32 @@ internal sealed record Procedure(string Name, int Members, Func<Trial, Task> Run
         async Task<bool> IsUpgradedAsync(ChaosNode node) => (await node.TrySqlAsync("SHOW server_version_num") as string)?[..2] == major;
 
         (ChaosNode primary, ChaosNode standby, ChaosNode reserve) = await RolesAsync(trial);
-        trial.Watch(("primary", primary), ("standby", standby), ("reserve", reserve));
-        await trial.CommandAsync(async () =>
+        async Task<Printed> StartAsync()
         {
             if (await reserve.IsPrimaryAsync()) (primary, reserve) = (reserve, primary);
             cluster.Reserve = reserve;
-            return await cluster.RunAsync(primary, "upgrade", "--to", major, "--bin-dir", programs, "--reserve", reserve.Name, "--force");
-        }, () => IsUpgradedAsync(primary));
+            return await cluster.RunAsync(
+                primary, "upgrade", "--to", major, "--bin-dir", programs, "--reserve", reserve.Name, "--force");
+        }
+
+        trial.Watch(("primary", primary), ("standby", standby), ("reserve", reserve));
+        Printed printed = await StartAsync();
+        Assert.True(printed.ExitCode == 0 || trial.WasCut, $"The command failed without a power cut: {printed}");
+        if (!await IsUpgradedAsync(await trial.EndAsync()))
+        {
+            // An early cut cancels the upgrade. The repeated command makes all writes again, and gets a cut too.
+            Assert.NotEqual(0, printed.ExitCode);
+            cluster.Reserve = null;
+            await cluster.VerifyAsync();
+            (primary, standby, reserve) = await RolesAsync(trial);
+            trial.Watch(("primary", primary), ("standby", standby), ("reserve", reserve));
+            await trial.CommandAsync(StartAsync, () => IsUpgradedAsync(primary));
+            await trial.EndAsync();
+        }
+
+        primary = await cluster.SettleAsync();
+        standby = cluster.Members.First(node => node != primary && node != reserve);
+        trial.Watch(("finish-primary", primary), ("finish-standby", standby), ("finish-reserve", reserve));
         await trial.CommandAsync(() => cluster.RunAsync(primary, "upgrade", "finish", "--force"), () => IsUpgradedAsync(reserve));
         cluster.Reserve = null;
         await trial.EndAsync();
@@ -158,7 +179,9 @@ internal sealed record Procedure(string Name, int Members, Func<Trial, Task> Run
 
     private static Task<bool> IsDiscardedAsync(ChaosNode node) => node.SqlAsync<bool>("SELECT to_regclass('discarded') IS NULL");
 
+    private static string[] BackupSetup(Trial trial) =>
+        ["backup", "setup", "--force", "--repo", Directory.CreateDirectory(Repository(trial)).FullName];
+
     /// <summary>The repository stands for other storage, and keeps its power.</summary>
-    private static string[] BackupSetup(Trial trial) => ["backup", "setup", "--force", "--repo",
-        Directory.CreateDirectory(Path.Combine(trial.Cluster.Hosts.Root, "repository")).FullName];
+    private static string Repository(Trial trial) => Path.Combine(trial.Cluster.Hosts.Root, "repository");
 }

@@ -21,7 +21,12 @@ internal sealed class SweepCluster : IAsyncDisposable
         FlushGate.Install(Hosts);
         // These clusters have no virtual IP, and the watch is expensive.
         Hosts.Addresses.Dispose();
-        foreach (ChaosNode node in Hosts.Nodes) node.ClusterFile = Path.Combine(node.RaftDisk.Path, "node.yml");
+        foreach (ChaosNode node in Hosts.Nodes)
+        {
+            node.ClusterFile = Path.Combine(node.RaftDisk.Path, "node.yml");
+            // The cluster has its own CA. Loading the public ones is a large part of each start of the product.
+            node.Prefix = [.. node.Prefix, "env", "SSL_CERT_FILE=/dev/null", "SSL_CERT_DIR=/nonexistent"];
+        }
     }
 
     public ChaosCluster Hosts { get; } = new(new() { HasRealReboots = true });
@@ -148,7 +153,11 @@ internal sealed class SweepCluster : IAsyncDisposable
             Host = string.Join(',', Hosts.Nodes.Select(static node => node.Address)),
             TargetSessionAttributes = "primary", HostRecheckSeconds = 1,
         };
-        return new([anyPrimary.ConnectionString], TimeSpan.FromMilliseconds(50));
+        // During an outage, each attempt costs a login with TLS on every standby.
+        return new([anyPrimary.ConnectionString], TimeSpan.FromMilliseconds(50))
+        {
+            ReconnectPause = TimeSpan.FromSeconds(1),
+        };
     }
 
     private static JsonNode SharedSettings() => JsonNode.Parse($$"""

@@ -1,6 +1,5 @@
 using System.Diagnostics;
-using System.Security.Cryptography;
-using System.Text;
+using System.Text.RegularExpressions;
 
 namespace Patroni.Raft.ChaosTests.PowerCuts;
 
@@ -12,51 +11,83 @@ internal sealed class Sweeper(Report report) : IAsyncDisposable
 
     public List<string> Failures { get; } = [];
 
-    /// <summary>Runs a procedure undisturbed, and returns its cuts. A new write does not change the seeded order of the others.</summary>
-    public async Task<PowerCut[]> FindCutsAsync(Procedure procedure, string seed)
+    /// <summary>The cuts of a procedure, in the order of their writes.</summary>
+    /// <param name="procedure">The procedure.</param>
+    /// <param name="earlier">The report of a sweep to resume. Its list of writes stays valid.</param>
+    public async Task<List<PowerCut>> FindCutsAsync(Procedure procedure, string earlier)
     {
-        List<string> writes = (await RunAsync(procedure, null))?.Writes ?? [];
-        // An atomic replacement is one write with two flushes. One node is cut at the first, and all nodes at the second.
-        PowerCut[] cuts =
-        [
-            .. writes.Where(static write => !write.Contains(WriteNames.Rename, StringComparison.Ordinal))
-                .Select(static write => new PowerCut(write, HitsAll: false)),
-            .. writes.Where(write => procedure.Members == 0
-                    ? write.Contains(WriteNames.Rename, StringComparison.Ordinal)
-                    : !write.Contains(WriteNames.Content, StringComparison.Ordinal))
-                .Select(static write => new PowerCut(write, HitsAll: true)),
-        ];
-        report.Say($"{procedure.Name} has {cuts.Length} cuts, at: {string.Join(' ', writes)}");
-        return [.. cuts.OrderBy(cut => BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes($"{seed} {cut}"))))];
+        Match listed = Regex.Match(earlier, $@"^{procedure.Name} has \d+ cuts, at: (.+)$", RegexOptions.Multiline);
+        List<string> writes = listed.Success ? [.. listed.Groups[1].Value.Split(' ')] : await ListAsync(procedure);
+        List<PowerCut> cuts = [];
+        foreach (string write in writes)
+        {
+            // An atomic replacement has two flushes. One node is cut at the first, and all nodes at the second.
+            bool isRename = write.Contains(WriteNames.Rename, StringComparison.Ordinal);
+            bool isContent = write.Contains(WriteNames.Content, StringComparison.Ordinal);
+            if (!isRename) cuts.Add(new(write, HitsAll: false));
+            if (isRename || (!isContent && procedure.Members > 0)) cuts.Add(new(write, HitsAll: true));
+        }
+        report.Say($"{procedure.Name} has {cuts.Count} cuts, at: {string.Join(' ', writes)}");
+        return cuts;
+    }
+
+    /// <summary>Tries each cut once, and returns those that were not reached.</summary>
+    public async Task<List<PowerCut>> SweepAsync(Procedure procedure, IEnumerable<PowerCut> cuts)
+    {
+        List<PowerCut> open = [.. cuts], unreached = [];
+        while (open.Count > 0)
+        {
+            int before = open.Count;
+            if (await RunAsync(procedure, open) is { } trial) unreached.AddRange(trial.Tried.Except(trial.Reached));
+            if (open.Count < before) continue;
+            // The preparation has failed, or no stage has the role of this cut.
+            unreached.Add(open[0]);
+            open.RemoveAt(0);
+        }
+        return unreached;
+    }
+
+    private async Task<List<string>> ListAsync(Procedure procedure)
+    {
+        // A used cluster has files, such as timeline histories, whose writes would not recur on the next cluster.
+        if (wear > 0) await DisposeAsync();
+        return (await RunAsync(procedure, []))?.Writes ?? [];
     }
 
     /// <summary>Returns null after a failure.</summary>
-    public async Task<Trial?> RunAsync(Procedure procedure, PowerCut? cut)
+    private async Task<Trial?> RunAsync(Procedure procedure, List<PowerCut> open)
     {
-        string name = $"{procedure.Name}/{cut?.ToString() ?? "undisturbed"}";
         var watch = Stopwatch.StartNew();
         if (wear + procedure.Wear > 100 || cluster?.Members.Count > procedure.Members) await DisposeAsync();
         SweepCluster used = cluster ??= new();
         wear += procedure.Wear;
+        var trial = new Trial(used, open);
         try
         {
-            await using var trial = new Trial(used, cut);
-            await used.Hosts.RunAsync(async () =>
+            await using (trial)
             {
-                await used.GrowAsync(procedure.Members);
-                await procedure.RunAsync(trial);
-                await used.VerifyAsync();
-            });
-            report.Say($"{(cut is null || trial.WasCut ? "passed" : "unreached")} {name} ({watch.Elapsed.TotalSeconds:F0} s)");
-            return trial;
+                await used.Hosts.RunAsync(async () =>
+                {
+                    await used.GrowAsync(procedure.Members);
+                    await procedure.RunAsync(trial);
+                    await used.VerifyAsync();
+                });
+            }
         }
         catch (ScenarioFailedException error)
         {
-            report.Say($"FAILED {name}: {error.Message}");
-            Failures.Add($"{name}: {error.Message}");
+            string names = string.Join(',', trial.Tried.DefaultIfEmpty().Select(procedure.NameOf));
+            report.Say($"FAILED {names}: {error.Message}");
+            Failures.Add($"{names}: {error.Message}");
             await DisposeAsync();
             return null;
         }
+        foreach (PowerCut? cut in trial.Tried.DefaultIfEmpty())
+        {
+            string result = cut is null || trial.Reached.Contains(cut) ? "passed" : "unreached";
+            report.Say($"{result} {procedure.NameOf(cut)} ({watch.Elapsed.TotalSeconds:F0} s)");
+        }
+        return trial;
     }
 
     public async ValueTask DisposeAsync()

@@ -9,33 +9,55 @@ namespace Patroni.Raft.ChaosTests.PowerCuts;
 /// <param name="HitsAll">Whether all nodes lose power.</param>
 internal sealed record PowerCut(string Write, bool HitsAll)
 {
+    public string Role => Write.Split('/')[0];
+
     public override string ToString() => $"{(HitsAll ? "all" : "one")}/{Write}";
 }
 
-/// <summary>One run of a procedure with one power cut. Without a cut, it only lists the durable writes.</summary>
-internal sealed class Trial(SweepCluster cluster, PowerCut? cut) : IAsyncDisposable
+/// <summary>
+/// One run of a procedure. A stage lasts from <see cref="Watch"/> to <see cref="EndAsync"/>, and has at most one power
+/// cut. Without cuts, the run only lists the durable writes.
+/// </summary>
+/// <param name="cluster">The cluster for the procedure.</param>
+/// <param name="open">The cuts that remain, in the order of their writes. Each stage removes the one it tries.</param>
+internal sealed class Trial(SweepCluster cluster, List<PowerCut> open) : IAsyncDisposable
 {
     private (string Role, ChaosNode Node, WriteNames Names)[] watched = [];
     private FlushGate? gate;
+    private PowerCut? cut;
     private volatile Task? reboot;
 
     public SweepCluster Cluster => cluster;
 
     public List<string> Writes { get; } = [];
 
-    /// <summary>Some writes depend on timing, so a run may not reach its cut.</summary>
+    public List<PowerCut> Tried { get; } = [];
+
+    /// <summary>Some writes depend on timing, so a stage may not reach its cut.</summary>
+    public List<PowerCut> Reached { get; } = [];
+
+    /// <summary>Whether the power has failed in the current stage.</summary>
     public bool WasCut => reboot is not null;
 
-    /// <summary>Ends the preparation. From now on, the writes of these nodes count.</summary>
+    /// <summary>Begins a stage. From now on, the writes of these nodes count.</summary>
     public void Watch(params (string Role, ChaosNode Node)[] nodes)
     {
+        IEnumerable<PowerCut> possible = open.Where(next => nodes.Any(one => one.Role == next.Role));
+        // A repeated command takes the latest cut, so it must get past the write at which it was interrupted.
+        cut = Tried.Count == 0 ? possible.FirstOrDefault() : possible.LastOrDefault();
+        if (cut is not null)
+        {
+            open.Remove(cut);
+            Tried.Add(cut);
+        }
+        reboot = null;
         watched = [.. nodes.Select(static one => (one.Role, one.Node, new WriteNames()))];
         gate = new(cluster.Hosts, flush => watched.Any(one =>
             flush.Path.StartsWith(one.Node.Directory + "/", StringComparison.Ordinal)
             && one.Names.Of(flush) is { } name && Reach($"{one.Role}/{name}", one.Node)));
     }
 
-    /// <summary>Runs a command. Only after the power cut may it fail, and then repeating it must succeed.</summary>
+    /// <summary>Runs a command. Only after a power cut may it fail, and then repeating it must succeed.</summary>
     /// <param name="run">Runs the command.</param>
     /// <param name="isDone">For a command that is refused once it has had its effect: whether that is so.</param>
     public async Task CommandAsync(Func<Task<Printed>> run, Func<Task<bool>>? isDone = null)
@@ -43,7 +65,7 @@ internal sealed class Trial(SweepCluster cluster, PowerCut? cut) : IAsyncDisposa
         await RecoverAsync();
         Printed printed = await run();
         if (printed.ExitCode == 0) return;
-        Assert.True(WasCut, $"The command failed without a power cut: {printed}");
+        Assert.True(Reached.Count > 0, $"The command failed without a power cut: {printed}");
         try
         {
             // A command may be refused until all members have reported their new state.
@@ -61,9 +83,10 @@ internal sealed class Trial(SweepCluster cluster, PowerCut? cut) : IAsyncDisposa
 
     public Task CommandAsync(ChaosNode node, params string[] arguments) => CommandAsync(() => cluster.RunAsync(node, arguments));
 
-    /// <summary>The last cut comes after the procedure, and finds what it has never flushed. Returns the primary.</summary>
+    /// <summary>Ends a stage, and returns the primary. A cut at this point finds what was never flushed.</summary>
     public async Task<ChaosNode> EndAsync()
     {
+        await RecoverAsync();
         await cluster.SettleAsync();
         lock (Writes)
         {
@@ -95,8 +118,10 @@ internal sealed class Trial(SweepCluster cluster, PowerCut? cut) : IAsyncDisposa
         {
             if (WasCut || watched.Length == 0) return false;
             Writes.Add(write);
-            if (write == cut?.Write) reboot = Task.Run(() => cluster.Reboot(cut.HitsAll ? cluster.Hosts.Nodes : [node]));
-            return WasCut;
+            if (write != cut?.Write) return false;
+            Reached.Add(cut);
+            reboot = Task.Run(() => cluster.Reboot(cut.HitsAll ? cluster.Hosts.Nodes : [node]));
+            return true;
         }
     }
 }
