@@ -18,8 +18,8 @@ internal static class Wait
 
     public static Task UntilAsync(string what, Func<bool> condition, int seconds = Seconds) => UntilAsync(what, () => Task.FromResult(condition()), seconds);
 
-    /// <summary>Waits until there is a value, and returns it.</summary>
-    public static async Task<T> ForAsync<T>(string what, Func<Task<T?>> value, int seconds = Seconds)
+    /// <summary>Waits until there is a value, and returns it. An expensive check can choose its own pause.</summary>
+    public static async Task<T> ForAsync<T>(string what, Func<Task<T?>> value, int seconds = Seconds, int? pauseMs = null)
         where T : class
     {
         var watch = Stopwatch.StartNew();
@@ -27,7 +27,9 @@ internal static class Wait
         {
             if (await value() is { } found) return found;
             if (watch.Elapsed > TimeSpan.FromSeconds(seconds)) throw new TimeoutException($"after {seconds} s still waiting for: {what}");
-            await Task.Delay(IsPrecise ? ShortestPauseMs : (int)Math.Clamp(watch.ElapsedMilliseconds / 8, ShortestPauseMs, LongestPauseMs));
+            await Task.Delay(pauseMs ?? (IsPrecise
+                ? ShortestPauseMs
+                : (int)Math.Clamp(watch.ElapsedMilliseconds / 8, ShortestPauseMs, LongestPauseMs)));
         }
     }
 }

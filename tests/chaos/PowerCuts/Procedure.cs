@@ -7,7 +7,7 @@ namespace Patroni.Raft.ChaosTests.PowerCuts;
 /// <summary>A procedure of the manual, with a check of its result.</summary>
 /// <param name="Name">For reports and CHAOS_ONLY.</param>
 /// <param name="Members">The size of the cluster before the procedure.</param>
-/// <param name="RunAsync">Prepares, calls <see cref="Trial.Watch"/>, acts, and calls <see cref="Trial.EndAsync"/>.</param>
+/// <param name="RunAsync">Prepares, calls <c>Trial.Watch</c>, acts, and calls <see cref="Trial.EndAsync"/>.</param>
 /// <param name="Wear">How much of a cluster one run uses up, in percent. Kept data directories fill the small disks.</param>
 internal sealed record Procedure(string Name, int Members, Func<Trial, Task> RunAsync, int Wear)
 {
@@ -22,7 +22,7 @@ internal sealed record Procedure(string Name, int Members, Func<Trial, Task> Run
         new("rotate-ca", 3, RotateAsync, 2),
         new("backup-setup", 3, SetUpBackupsAsync, 100),
         new("restore", 3, RestoreAsync, 15),
-        new("upgrade", 3, UpgradeAsync, 100),
+        new("upgrade", 3, static trial => new UpgradeProcedure(trial).RunAsync(), 100),
     ];
 
     public string NameOf(PowerCut? cut) => $"{Name}/{cut?.ToString() ?? "undisturbed"}";
@@ -127,47 +127,7 @@ internal sealed record Procedure(string Name, int Members, Func<Trial, Task> Run
         cluster.Writer.Resume();
     }
 
-    private static async Task UpgradeAsync(Trial trial)
-    {
-        SweepCluster cluster = trial.Cluster;
-        string programs = Settings.Text("CHAOS_NEW_BIN_DIR", "");
-        string major = (await Shell.MustAsync(Path.Combine(programs, "postgres"), "--version")).Split(' ')[2].Split('.')[0];
-        async Task<bool> IsUpgradedAsync(ChaosNode node) => (await node.TrySqlAsync("SHOW server_version_num") as string)?[..2] == major;
-
-        (ChaosNode primary, ChaosNode standby, ChaosNode reserve) = await RolesAsync(trial);
-        async Task<Printed> StartAsync()
-        {
-            if (await reserve.IsPrimaryAsync()) (primary, reserve) = (reserve, primary);
-            cluster.Reserve = reserve;
-            return await cluster.RunAsync(
-                primary, "upgrade", "--to", major, "--bin-dir", programs, "--reserve", reserve.Name, "--force");
-        }
-
-        trial.Watch(("primary", primary), ("standby", standby), ("reserve", reserve));
-        Printed printed = await StartAsync();
-        Assert.True(printed.ExitCode == 0 || trial.WasCut, $"The command failed without a power cut: {printed}");
-        if (!await IsUpgradedAsync(await trial.EndAsync()))
-        {
-            // An early cut cancels the upgrade. The repeated command makes all writes again, and gets a cut too.
-            Assert.NotEqual(0, printed.ExitCode);
-            cluster.Reserve = null;
-            await cluster.VerifyAsync();
-            (primary, standby, reserve) = await RolesAsync(trial);
-            trial.Watch(("primary", primary), ("standby", standby), ("reserve", reserve));
-            await trial.CommandAsync(StartAsync, () => IsUpgradedAsync(primary));
-            await trial.EndAsync();
-        }
-
-        primary = await cluster.SettleAsync();
-        standby = cluster.Members.First(node => node != primary && node != reserve);
-        trial.Watch(("finish-primary", primary), ("finish-standby", standby), ("finish-reserve", reserve));
-        await trial.CommandAsync(() => cluster.RunAsync(primary, "upgrade", "finish", "--force"), () => IsUpgradedAsync(reserve));
-        cluster.Reserve = null;
-        await trial.EndAsync();
-        foreach (ChaosNode node in cluster.Members) await Wait.UntilAsync($"version {major} on {node.Name}", () => IsUpgradedAsync(node));
-    }
-
-    private static async Task<(ChaosNode Primary, ChaosNode Standby, ChaosNode Other)> RolesAsync(Trial trial)
+    public static async Task<(ChaosNode Primary, ChaosNode Standby, ChaosNode Other)> RolesAsync(Trial trial)
     {
         ChaosNode primary = await trial.Cluster.SettleAsync();
         ChaosNode[] standbys = [.. trial.Cluster.Members.Where(node => node != primary)];

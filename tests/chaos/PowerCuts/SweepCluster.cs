@@ -115,7 +115,7 @@ internal sealed class SweepCluster : IAsyncDisposable
         return members.Except(streaming).All(node => node == primary || node == Reserve)
             && (await primary.GetAsync("/operations")).Json?["operations"] is JsonArray operations
             && operations.All(one => (string?)one!["status"] != "running" || (string?)one["kind"] == except) ? primary : null;
-    });
+    }, pauseMs: 600);
 
     /// <summary>The cluster becomes healthy and commits, and every member has every acknowledged row.</summary>
     public async Task VerifyAsync()

@@ -15,7 +15,7 @@ internal sealed record PowerCut(string Write, bool HitsAll)
 }
 
 /// <summary>
-/// One run of a procedure. A stage lasts from <see cref="Watch"/> to <see cref="EndAsync"/>, and has at most one power
+/// One run of a procedure. A stage lasts from <c>Watch</c> to <see cref="EndAsync"/>, and has at most one power
 /// cut. Without cuts, the run only lists the durable writes.
 /// </summary>
 /// <param name="cluster">The cluster for the procedure.</param>
@@ -40,11 +40,12 @@ internal sealed class Trial(SweepCluster cluster, List<PowerCut> open) : IAsyncD
     public bool WasCut => reboot is not null;
 
     /// <summary>Begins a stage. From now on, the writes of these nodes count.</summary>
-    public void Watch(params (string Role, ChaosNode Node)[] nodes)
+    public void Watch(params (string Role, ChaosNode Node)[] nodes) => Watch(nodes, takesLatestCut: false);
+
+    public void Watch((string Role, ChaosNode Node)[] nodes, bool takesLatestCut)
     {
         IEnumerable<PowerCut> possible = open.Where(next => nodes.Any(one => one.Role == next.Role));
-        // A repeated command takes the latest cut, so it must get past the write at which it was interrupted.
-        cut = Tried.Count == 0 ? possible.FirstOrDefault() : possible.LastOrDefault();
+        cut = takesLatestCut ? possible.LastOrDefault() : possible.FirstOrDefault();
         if (cut is not null)
         {
             open.Remove(cut);
@@ -86,7 +87,7 @@ internal sealed class Trial(SweepCluster cluster, List<PowerCut> open) : IAsyncD
     /// <summary>Ends a stage, and returns the primary. A cut at this point finds what was never flushed.</summary>
     public async Task<ChaosNode> EndAsync()
     {
-        await RecoverAsync();
+        if (reboot is not null) await reboot;
         await cluster.SettleAsync();
         lock (Writes)
         {
