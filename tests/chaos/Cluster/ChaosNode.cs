@@ -92,6 +92,7 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
     /// <summary>Stops every process of the node, again and again until a look finds no other.</summary>
     public void Freeze()
     {
+        HashSet<int> signalled = [];
         for (int calm = 0; calm < 2;)
         {
             bool found = false;
@@ -99,7 +100,8 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
             {
                 if (State(id) is 'T' or 't' or 'Z' or 'X') continue;
                 ProcessControl.Signal(id, ProcessControl.SigStop);
-                found = true;
+                // The parent of a vfork stays in the kernel while its child is stopped, and stops when it returns.
+                found |= signalled.Add(id) || State(id) != 'D';
             }
             calm = found ? 0 : calm + 1;
         }
