@@ -76,9 +76,13 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
             : contents;
     }
 
-    /// <summary>Creates the cluster's stanza, unless it exists.</summary>
+    /// <summary>
+    /// Creates the cluster's stanza, or checks the existing one. That is safe beside archiving and backups, whose locks
+    /// a busy primary may never release.
+    /// </summary>
     public static Task CreateStanzaAsync(BackupRepository repository, CancellationToken cancellation) =>
-        new PgBackRest(repository).RunAsync(["--no-online", "stanza-create"], cancellation);
+        new PgBackRest(repository).RunAsync(
+            [$"--lock-path={repository.Home}/setup-lock", "--no-online", "stanza-create"], cancellation);
 
     /// <summary>Deletes the probe, and the credentials of a repository that the cluster has not adopted.</summary>
     public async Task CleanAsync(BackupRepository repository, CancellationToken cancellation)

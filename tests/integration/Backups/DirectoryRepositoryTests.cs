@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.IntegrationTests.Setup;
 using Xunit;
 
@@ -32,6 +33,9 @@ public sealed class DirectoryRepositoryTests
         await a.ArchiveRowAsync();
         int tool = await SuspendBackupAsync(a, () => cluster.BackupAsync(b, "now", "--full", "--no-wait"));
         await cluster.RefusedAsync("backup cancel", "backup", "verify", "-c", b.File);
+        // A repeated setup checks the stanza while the backup holds pgBackRest's lock.
+        string name = (string)(await a.GetAsync("/config")).Json!["backup"]!["repository"]!;
+        await RepositoryManager.CreateStanzaAsync(new(name, a.RaftDirectory, "main"), CancellationToken.None);
         await cluster.MustAsync("switchover", "-c", b.File, "--candidate", "c", "--force");
         await c.RunAsync("the end of the run", static run => (string?)run["status"] == "interrupted");
         await Wait.UntilAsync("the old primary to kill pgBackRest", () => !Directory.Exists($"/proc/{tool}"));
