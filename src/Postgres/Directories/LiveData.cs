@@ -15,6 +15,17 @@ internal static class LiveData
         return true;
     }
 
+    /// <summary>
+    /// Also flushes the deletion. Use it before a record forgets the directory: that record may be on another file
+    /// system, and a power loss would then bring back a directory that nothing accounts for.
+    /// </summary>
+    public static bool TryDeleteDurably(string? directory, string dataDir)
+    {
+        if (!TryDelete(directory, dataDir)) return false;
+        if (Path.GetDirectoryName(directory) is { } parent && Directory.Exists(parent)) DurableFile.FsyncDirectory(parent);
+        return true;
+    }
+
     /// <summary>Whether a path is the directory or lies below it, also through symbolic links and bind mounts.</summary>
     public static bool Contains(string directory, string path)
     {

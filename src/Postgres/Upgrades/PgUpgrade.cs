@@ -46,7 +46,7 @@ public sealed class PgUpgrade
         if (!await UpgradeServers.StopAsync(layout.Staged) && record.Stage < UpgradeStage.Converting) throw UpgradeServers.NotStopped(layout.Staged);
         if (record.Stage >= UpgradeStage.Converting) Enable(layout);
         DeleteStaged(layout, record);
-        layout.Delete(layout.Work);
+        LiveData.TryDeleteDurably(layout.Work, layout.Data);
     }
 
     /// <summary>Converts the stopped primary, and writes the manifest.</summary>
@@ -162,8 +162,8 @@ public sealed class PgUpgrade
     internal static void DeleteStaged(UpgradeLayout layout, int? major)
     {
         foreach (string directory in layout.Tablespaces.SelectMany(tablespace => major is { } to ? UpgradeLayout.VersionsIn(tablespace.Location, to) : []))
-            layout.Delete(directory);
-        layout.Delete(layout.StagedWal);
+            LiveData.TryDeleteDurably(directory, layout.Data);
+        LiveData.TryDeleteDurably(layout.StagedWal, layout.Data);
         layout.Delete(layout.Staged);
     }
 

@@ -50,7 +50,7 @@ public static class UpgradeFollowUp
             if (!InstanceProcesses.Scan(directory).All.IsEmpty)
                 throw new IOException($"{directory} is in use, and was not deleted; stop the server that runs in it");
             if (LiveData.Contains(directory, layout.Old.EffectiveConfigDir) || LiveData.Contains(directory, layout.Old.StateDirectory)
-                || !LiveData.TryDelete(directory, layout.Data))
+                || !LiveData.TryDeleteDurably(directory, layout.Data))
                 throw new IOException($"{directory} was not deleted, because a setting or a symbolic link of {layout.Data} leads into it; move those files out");
         }
     }

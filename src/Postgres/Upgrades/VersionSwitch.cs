@@ -102,7 +102,8 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         }
         UpgradeRecord next = switching.Next!;
         string data = next.Map(layout.Data);
-        foreach (string directory in (switching.Unlinked ?? []).Append(layout.Work)) LiveData.TryDelete(directory, data);
+        foreach (string directory in (switching.Unlinked ?? []).Append(layout.Work))
+            LiveData.TryDeleteDurably(directory, data);
         try
         {
             new DebianClusters(layout.Old.ConfigDir is { } config ? next.Map(config.TrimEnd('/')) : null).Disown(data);
