@@ -208,8 +208,12 @@ internal sealed unsafe class GuardServer : IDisposable
             agent = connection;
         }
         GuardState known = Volatile.Read(ref state);
+        ImmutableArray<string> denied = GuardFence.PriorityProblem is { } problem
+            ? notes.Add($"the guard has no raised priority, so a heavy load can delay fencing ({problem})")
+            : notes;
         connection.Send(new GuardMessage.Welcome(
-            common, version, known.IsArmed, known.ArmedUnder, known.Lease?.DeadlineMs ?? 0, controller.Current?.Pid ?? 0, notes, known.Lease, untold));
+            common, version, known.IsArmed, known.ArmedUnder, known.Lease?.DeadlineMs ?? 0,
+            controller.Current?.Pid ?? 0, denied, known.Lease, untold));
         if (common == 0) connection.Dispose();
     }
 
