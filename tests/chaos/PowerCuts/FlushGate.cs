@@ -29,7 +29,9 @@ internal sealed class FlushGate : IDisposable
         string library = Path.Combine(cluster.Root, "flush-gate.so");
         Shell.Run("cc", "-shared", "-fPIC", $"-DGATE=\"{SocketOf(cluster)}\"", "-o", library,
             Path.Combine(AppContext.BaseDirectory, "PowerCuts", "flush-gate.c"));
-        foreach (ChaosNode node in cluster.Nodes) node.Prefix = [.. node.Prefix, "env", $"LD_PRELOAD={library}"];
+        // The inherited library is the cache for initdb.
+        string preload = $"LD_PRELOAD={library} {Environment.GetEnvironmentVariable("LD_PRELOAD")}";
+        foreach (ChaosNode node in cluster.Nodes) node.Prefix = [.. node.Prefix, "env", preload];
     }
 
     public void Dispose()
