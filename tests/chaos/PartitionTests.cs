@@ -51,13 +51,19 @@ public sealed class PartitionTests
             return await Record.ExceptionAsync(insert.ExecuteNonQueryAsync) is null;
         });
         await PayAsync(1);
+        // A commit inside a block can also be cancelled by the server, so the manual asks for a timeout above ttl.
+        await using var session = new NpgsqlConnection(old.ConnectionString() + ";Command Timeout=0");
+        await session.OpenAsync();
+        await using var block = new NpgsqlCommand($"SET statement_timeout = '{cluster.Options.Ttl + 2}s'", session);
+        await block.ExecuteNonQueryAsync();
+        block.CommandText = "DO 'BEGIN INSERT INTO payments VALUES (3); COMMIT; END'";
 
         foreach (ChaosNode other in cluster.Nodes.Where(node => node != old))
         {
             cluster.Network.Cut(old.Number, other.Number);
             cluster.Network.Cut(other.Number, old.Number);
         }
-        await PayAsync(2);
+        await Task.WhenAll(PayAsync(2), Assert.ThrowsAnyAsync<NpgsqlException>(block.ExecuteNonQueryAsync));
 
         await cluster.OtherPrimaryAsync(old);
         Assert.Equal(2L, await (await cluster.PrimaryAsync()).SqlAsync("SELECT count(*) FROM payments"));
