@@ -42,8 +42,14 @@ internal static class ElectionTimeouts
             + (onlySpared ? ttlMs : AwaitsCandidate(state, vacancy) ? Math.Min(ttlMs, Takeover.CandidateWaitMs) : UsualMs(state));
         // After a restart of the whole cluster, the member with the most WAL may be the last one to start.
         bool groupJustStarted = clock.VacancyAtMs - startedMs < ttlMs;
-        return groupJustStarted ? Math.Max(due, startedMs + ttlMs) : due;
+        return groupJustStarted ? Math.Max(due, startedMs + ttlMs + RebootDelayMs(state, vacancy)) : due;
     }
+
+    /// <summary>After a power loss, a member watches its old heartbeat before it can answer.</summary>
+    private static long RebootDelayMs(ClusterState state, Vacancy vacancy) =>
+        state.Members.Any(member => member.Value.Presence == MemberPresence.Alive && !HasAnswered(vacancy, member.Key))
+            ? DirectoryOwnership.StandstillMs
+            : 0;
 
     private static bool HasSupersedingWinner(ClusterState state, Vacancy vacancy) =>
         ElectionRules.Judge(state, vacancy).Winner is { } winner && SupersedingRules.Applies(state, winner);

@@ -25,6 +25,17 @@ public sealed class EarlyFailoverTests
         RaftLeaderDuties.Decide(new NodeName("b"), cluster.State, ExpiryTimers.Empty.Observe(cluster.State, 0), nowMs, startedMs: -3_000)
             .Any(static duty => duty.Command is CloseElection);
 
+    [Fact]
+    public void After_a_reboot_the_election_waits_for_a_member_that_watches_its_heartbeat()
+    {
+        TestCluster cluster = TestCluster.Led("a", "b", "c").Upgraded();
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("b", 1000));
+        long windowEndMs = cluster.State.Settings.TtlMs - 3_000;
+        Assert.False(Closes(cluster, windowEndMs));
+        Assert.True(Closes(cluster, windowEndMs + DirectoryOwnership.StandstillMs));
+    }
+
     [Theory]
     [InlineData(DataContinuity.Continuous, 200, true)]
     [InlineData(DataContinuity.Restarted, 5_000, false)]
