@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Patroni.Raft.ChaosTests.Cluster;
@@ -10,15 +11,16 @@ namespace Patroni.Raft.ChaosTests;
 /// <summary>Real reboots: unflushed pages are lost, the boot id is new, and the runtime directories are empty.</summary>
 public sealed class PowerCutTests
 {
-    /// <summary>A procedure stands for its seeded cuts. The named cuts are regression tests.</summary>
-    private const string Sample = "init,clone/one/standby/standby.signal:content#1,snapshot";
+    private const string Regressions = "clone/one/standby/standby.signal:content#1";
+    private static readonly string Seed = Settings.Text("CHAOS_SEED", Settings.Text("TEST_SAMPLE", "1"));
 
     [Fact]
     public async Task Sweep_of_power_cuts_loses_nothing_and_needs_no_repair()
     {
         bool isWhole = Settings.Has("CHAOS_SWEEP");
         Assert.True(Power.Exists || !isWhole, "The sweep needs root and loop devices.");
-        string chosen = isWhole ? Settings.Text("CHAOS_ONLY", string.Join(',', Procedure.All.Select(static one => one.Name))) : Sample;
+        string all = string.Join(',', Procedure.All.Select(static one => one.Name));
+        string chosen = isWhole ? Settings.Text("CHAOS_ONLY", all) : Sample();
         int limit = isWhole ? (int)Settings.Number("CHAOS_CUTS", int.MaxValue) : 1;
         string earlier = Settings.Has("CHAOS_RESUME") ? await File.ReadAllTextAsync(Settings.Text("CHAOS_RESUME", "")) : "";
 
@@ -39,7 +41,7 @@ public sealed class PowerCutTests
     }
 
     [Fact]
-    public Task Primary_that_boots_last_keeps_the_commits_that_its_standbys_lack() =>
+    public Task Primary_that_boots_and_mounts_last_keeps_the_commits_that_its_standbys_lack() =>
         ChaosCluster.RunAsync(new() { Synchronous = false, HasRealReboots = true, Ttl = 60 }, static async cluster =>
         {
             ChaosNode primary = await cluster.PrimaryAsync();
@@ -52,6 +54,12 @@ public sealed class PowerCutTests
 
             foreach (ChaosNode standby in standbys) standby.Start();
             await cluster.RaftLeaderAsync();
+            await primary.DataDisk.WhileUnmountedAsync(async () =>
+            {
+                primary.Start();
+                await Wait.UntilAsync("a renewal of the lease without the volume", async () =>
+                    await primary.LeaseSecondsLeftAsync() > 0 && await primary.HasProblemAsync("data.unusable"));
+            });
             await cluster.WholeAsync();
 
             Assert.Equal(primary.Name, (await cluster.PrimaryAsync()).Name);
@@ -59,13 +67,21 @@ public sealed class PowerCutTests
             Assert.Equal(40, await primary.SqlAsync<long>("SELECT count(*) FROM unreplicated"));
         });
 
+    /// <summary>Two procedures, chosen by the seed. An upgrade would need a second version of PostgreSQL.</summary>
+    private static string Sample()
+    {
+        int seed = int.Parse(Seed, CultureInfo.InvariantCulture);
+        string[] setups = ["join", "init"];
+        string[] others = ["promotion", "snapshot", "rotate-ca", "clone", "rewind", "backup-setup", "restore"];
+        return $"{setups[seed % setups.Length]},{Regressions},{others[seed % others.Length]}";
+    }
+
     /// <summary>The cuts for this run, in their given order. A new write does not change the rank of others.</summary>
     private static IEnumerable<PowerCut> Choose(Procedure procedure, List<PowerCut> cuts, string earlier, int limit)
     {
-        string seed = Settings.Text("CHAOS_SEED", "1");
         ulong parts = (ulong)Settings.Number("CHAOS_PARTS", 1), part = (ulong)Settings.Number("CHAOS_PART", 1);
         Assert.InRange(part, 1UL, parts);
-        ulong Rank(PowerCut cut) => BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes($"{seed} {cut}")));
+        ulong Rank(PowerCut cut) => BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes($"{Seed} {cut}")));
 
         return cuts.Intersect(cuts
             .Where(cut => Rank(cut) % parts == part - 1)

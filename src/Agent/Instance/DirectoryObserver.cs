@@ -77,7 +77,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
         if ((ownership.Problem ?? instance.Volumes?.WhyMissing(instance.Settings)) is { } notOurs)
         {
             isNotOurs = true;
-            Data = new UnusableData(notOurs) { IsPending = ownership.IsPending };
+            Data = new UnusableData(notOurs) { IsPending = ownership.IsPending, IsUnmounted = ownership.IsOwn };
         }
         else
         {

@@ -64,8 +64,8 @@ public static class ReadinessDecisions
     /// Unread data is not lost data. The leader keeps its lease and a standby declines no election, because either may
     /// have commits that no other member has.
     /// </summary>
-    internal static Decision? AwaitOwnership(NodeView view) =>
-        view is { Data: UnusableData { IsPending: true } pending, Server: ServerStopped }
+    internal static Decision? AwaitData(NodeView view) =>
+        view is { Data: UnusableData pending, Server: ServerStopped } && UnreadDataRules.IsAwaited(view.Observed)
             ? Decision.Wait(NodeRule.DataUnusable, pending.Reason)
             : null;
 

@@ -34,7 +34,7 @@ internal static class NodeReport
             ? told
             : world.Report;
         // Until the data can be read, the last report describes it. Another incarnation would mean that it was replaced.
-        MemberReport? earlier = world.Data is UnusableData { IsPending: true }
+        MemberReport? earlier = UnreadDataRules.IsAwaited(world)
             ? world.State.Members.GetValueOrDefault(world.Self)?.Report
             : null;
         ProblemList urgent = Urgent(world, server, known);
@@ -158,7 +158,7 @@ internal static class NodeReport
             PresentData { ShutDownCleanly: true } => PostgresState.Stopped,
             PresentData when known.Actions.Last is { Succeeded: false, Kind: ActionKind.StartPrimary or ActionKind.StartStandby } => PostgresState.StartFailed,
             UnusableData when world.Upgrade.Stage >= UpgradeStage.Converting => PostgresState.Stopped,
-            UnusableData { IsPending: true } => PostgresState.Starting,
+            UnusableData when UnreadDataRules.IsAwaited(world) => PostgresState.Starting,
             // In pause people start and stop it as they like, and by which signal is their business.
             PresentData when world.State.Settings.Pause => PostgresState.Stopped,
             // The control file of a fresh copy is that of a running server.

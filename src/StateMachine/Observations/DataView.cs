@@ -16,6 +16,9 @@ public sealed record UnusableData(string Reason) : DataView
 {
     /// <summary>Whether the data has only not been read yet (<see cref="DirectoryOwnership.IsPending"/>).</summary>
     public bool IsPending { get; init; }
+
+    /// <summary>Whether the volume of the data, of the WAL or of a tablespace is not mounted.</summary>
+    public bool IsUnmounted { get; init; }
 }
 
 /// <summary>Work on it was begun and not finished.</summary>

@@ -71,6 +71,24 @@ internal sealed class Disk
         return true;
     }
 
+    /// <summary>Leaves an empty, read-only mount point during an action. No process may use the disk before.</summary>
+    public async Task WhileUnmountedAsync(Func<Task> action)
+    {
+        string aside = Directory.CreateDirectory(Path + ".aside").FullName;
+        Shell.Run("mount", "--bind", Path, aside);
+        Shell.Run("umount", Path);
+        Shell.Run("chmod", "555", Path);
+        try
+        {
+            await action();
+        }
+        finally
+        {
+            Shell.Run("mount", "--bind", aside, Path);
+            Shell.Run("umount", aside);
+        }
+    }
+
     /// <summary>A disk that forgot too much, or nothing, would say nothing about the product.</summary>
     private void Prove()
     {

@@ -50,7 +50,7 @@ internal sealed class Sweeper(Report report) : IAsyncDisposable
     private async Task<List<string>> ListAsync(Procedure procedure)
     {
         // A used cluster has files, such as timeline histories, whose writes would not recur on the next cluster.
-        if (wear > 0) await DisposeAsync();
+        if (wear > 0 && Settings.Has("CHAOS_SWEEP")) await DisposeAsync();
         return (await RunAsync(procedure, []))?.Writes ?? [];
     }
 

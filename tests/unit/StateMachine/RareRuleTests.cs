@@ -29,6 +29,18 @@ public sealed class RareRuleTests
         ExpectWait("data.unusable", TestCluster.Holding(cluster.View(A, null, new UnusableData("watched") { IsPending = true })));
 
     [Fact]
+    public void The_leader_awaits_a_missing_volume_for_a_limited_time_and_only_without_a_synchronous_standby()
+    {
+        NodeView At(long nowMs) => TestCluster.Holding(
+            cluster.View(A, null, new UnusableData("not mounted") { IsUnmounted = true }).WithNowMs(nowMs));
+        ExpectWait("data.unusable", At(29_000));
+        Expect<GiveAway>("lease.release", At(30_000));
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":true}""", 0));
+        cluster.Accept(cluster.Sync(0, "b"));
+        Expect<GiveAway>("lease.release", At(1_000));
+    }
+
+    [Fact]
     public void In_a_pause_the_leader_keeps_its_lease_while_its_files_are_replaced()
     {
         NodeView Replaced() => TestCluster.Holding(cluster.View(A, null, new UnusableData("no control file")));
