@@ -199,6 +199,8 @@ public static class Situations
                 && member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Starting } && !state.IsNonVoter(member.Name));
             reasons.Add(state.Restored is not null ? "the cluster waits until an operator keeps or undoes the restore"
                 : starting is not null ? $"no candidate is eligible yet. {starting.Name} is starting and may have the newest data, so wait for it if you can"
+                : state.Members.Values.Any(static member => member is { Presence: MemberPresence.Alive, Report.DiskTrouble.Length: > 0 })
+                    ? "no candidate is eligible, and the election stays open. Solve the disk problems that 'patroni-raft list' shows"
                 : "no candidate is eligible, and the election stays open. If possible, start the member with the newest data");
             return (SituationKind.NobodyEligible, headline);
         }

@@ -40,7 +40,7 @@ internal static class NodeReport
         ProblemList urgent = Urgent(world, server, known);
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
         ProblemList lasting = ProblemList.Of(
-            [.. world.Report.Problems.Items, LowSpace.Of(world, known.Disks.Data)?.Problem(),
+            [.. world.Report.Problems.Items, LowSpace.Of(world, known.Disks.Data)?.Problem(world.State),
                 known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
                 UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world),
                 CollationRules.Problem(world.State, world.Self, world.Postgres.Collations),

@@ -25,12 +25,17 @@ public sealed record LowSpace(long FreeBytes, long RetainedBytes, string? Slot)
     }
 
     /// <summary>The warning. Sizes are rounded to powers of two, because every change of the text is a Raft log entry.</summary>
-    public MemberProblem Problem()
+    public MemberProblem Problem(ClusterState state)
     {
+        // The slot of a member cannot be dropped, because the agent would create it again.
+        string slotRemedy = state.Members.Keys.Where(member => SlotNames.Of(member) == Slot).ToArray() is [var owner, ..]
+            ? $"start or repair the member {owner}, whose state 'patroni-raft list' shows"
+            : $"repair the slot's consumer, or run 'patroni-raft slots --drop {Slot}'";
         string retained = $"at least {Size(BitOperations.Log2((ulong)RetainedBytes))} of WAL";
         string cause = RetainedBytes == 0 ? "; enlarge the volume, delete unrelated files, or end queries with large temporary files"
-            : Slot is not null ? $", and replication slot {Slot} retains {retained}; repair the slot's consumer, or run 'patroni-raft slots --drop {Slot}'"
-            : $", and {retained} is not archived; repair the archive, or give up that WAL with 'patroni-raft archive --discard'";
+            : Slot is not null ? $", and replication slot {Slot} retains {retained}; {slotRemedy}"
+            : $", and {retained} is not archived; repair the archive, or give up point-in-time recovery "
+                + "past that WAL with 'patroni-raft archive --discard'";
         return new(ProblemCodes.DiskLow, $"less than {Size(Math.Max(24, BitOperations.Log2((ulong)FreeBytes) + 1))} is free for data or WAL{cause}");
 
         static string Size(int exponent) => exponent >= 30 ? $"{1L << (exponent - 30)} GiB" : $"{1L << exponent >> 20} MiB";
