@@ -23,6 +23,7 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
     private volatile StoredWal? latest;
     // Used by one round at a time.
     private (WalRetention? Value, long AtMs) retention;
+    private RewindStart? rewindStart;
     private string failure = "";
     // Used by the HA loop alone.
     private (Task Task, SpaceOrder? Order, long AtMs) round = (Task.CompletedTask, null, 0);
@@ -85,7 +86,9 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
             if (order.MakesRoom && StaysStopped() is { } proof) new RecycledSegments(instance.Settings.DataDir, control).Remove(proof);
         });
         foreach (string files in removed.Ranges.Select(range => range.Describe(control.WalSegmentSizeBytes))) LogRemoved(log, files);
-        return segments.Read();
+        if (order.Fork != rewindStart?.Fork)
+            rewindStart = order.Fork is { } fork ? segments.FindRewindStart(fork, ending) : null;
+        return segments.Read() with { RewindStart = rewindStart };
     }
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Disk space is low: removed WAL {Files}, which is no longer needed")]

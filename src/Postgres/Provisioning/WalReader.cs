@@ -9,7 +9,8 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <param name="End">Where the next record can begin.</param>
 /// <param name="Checksum">Its CRC.</param>
 /// <param name="CommitUnixMs">The commit time of a COMMIT or COMMIT_PREPARED record; null for any other record.</param>
-internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, long? CommitUnixMs);
+/// <param name="Redo">The redo position of a checkpoint record; null for any other record.</param>
+internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, long? CommitUnixMs, Lsn? Redo);
 
 /// <summary>
 /// Reads the records of one timeline up to the end of valid WAL. pg_waldump reports that end only in an error message. The layout is the same in all supported
@@ -20,6 +21,7 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     private const int ShortPageHeader = 24, LongPageHeader = 40, RecordHeader = 24, ChecksumOffset = 20;
     private const int Continues = 0x01, PageMagicOf18 = 0xD118;
     private const int XlogManager = 0, Switch = 0x40, TransactionManager = 1, Commit = 0x00, CommitPrepared = 0x30;
+    private const int ShutdownCheckpoint = 0x00, OnlineCheckpoint = 0x10;
     private const long PostgresEpochUnixMs = 946_684_800_000;
 
     // The record header, the optional origin and top-level transaction, and the start of the main data.
@@ -84,17 +86,24 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         previous = start;
         (int info, int manager) = (head[16], head[17]);
         position = RoundUp(position, manager == XlogManager && (info & 0xF0) == Switch ? (ulong)segmentBytes : 8);
-        return new(new(start), new(position), checksum, manager == TransactionManager && (info & 0x70) is Commit or CommitPrepared ? CommitTime() : null);
+        bool isCommit = manager == TransactionManager && (info & 0x70) is Commit or CommitPrepared;
+        bool isCheckpoint = manager == XlogManager && (info & 0xF0) is ShutdownCheckpoint or OnlineCheckpoint;
+        return new(new(start), new(position), checksum,
+            isCommit ? PostgresEpochUnixMs + FirstField() / 1000 : null,
+            isCheckpoint ? new Lsn((ulong)FirstField()) : null);
     }
 
-    /// <summary>A commit record has no block references, and its main data begins with the time in microseconds.</summary>
-    private long CommitTime()
+    /// <summary>
+    /// The start of the main data of a record without block references: the time of a commit in microseconds, or the
+    /// redo position of a checkpoint.
+    /// </summary>
+    private long FirstField()
     {
         const int toplevelXid = 252, origin = 253, longData = 254;
         int at = RecordHeader;
         if (head[at] == origin) at += 3;
         if (head[at] == toplevelXid) at += 5;
-        return PostgresEpochUnixMs + BitConverter.ToInt64(head, at + (head[at] == longData ? 5 : 2)) / 1000;
+        return BitConverter.ToInt64(head, at + (head[at] == longData ? 5 : 2));
     }
 
     /// <summary>Loads the page that begins at the position, and skips its header. A page of a recycled segment has another address.</summary>

@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Effects;
@@ -11,6 +12,8 @@ public sealed record SpaceOrder
     public bool MakesRoom { get; init; }
     /// <summary>Whether to read <see cref="Observations.StoredWal"/>.</summary>
     public bool ReadsWal { get; init; }
+    /// <summary>A fork before which to search for the last checkpoint; null for no search.</summary>
+    public TimelineFork? Fork { get; init; }
     /// <summary>The segments to delete from <c>pg_wal</c>.</summary>
     public WalSet Remove { get; init; }
     /// <summary>Whether to request a checkpoint or a restartpoint.</summary>

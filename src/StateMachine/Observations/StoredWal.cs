@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Observations;
@@ -18,4 +19,11 @@ public sealed record StoredWal
     public int Waiting { get; init; }
     /// <summary>The replication slots, at the positions that they would have after a crash.</summary>
     public ImmutableArray<ReplicationSlot> Slots { get; init; } = [];
+    /// <summary>The result of the search for <see cref="Effects.SpaceOrder.Fork"/>; null if none was ordered.</summary>
+    public RewindStart? RewindStart { get; init; }
 }
+
+/// <summary>Where the WAL begins that pg_rewind needs.</summary>
+/// <param name="Fork">Where the cluster left the member's timeline.</param>
+/// <param name="Redo">The redo position of the last checkpoint before the fork; null if it was not found.</param>
+public sealed record RewindStart(TimelineFork Fork, Lsn? Redo);

@@ -34,6 +34,7 @@ public static class SpaceRules
             FillsReserve = fills,
             MakesRoom = disk.State == DiskState.Full && view.Server is ServerStopped,
             ReadsWal = true,
+            Fork = ForkToSearch(view, data),
             Remove = stored is null || !view.StateIsCurrent ? default : Removable(view, data, stored),
             Checkpoints = stored is { Redo.IsValid: true } && NeedsCheckpoint(view, low, stored.Redo, free),
         };
@@ -55,7 +56,9 @@ public static class SpaceRules
 
     /// <summary>Whether the agent is about to free space on a full disk.</summary>
     internal static bool IsCleaning(NodeView view) =>
-        OrderOf(view) is { MakesRoom: true } order && (view.Observed.Directory.StoredWal is null or { HasRecycled: true } || !order.Remove.IsEmpty);
+        OrderOf(view) is { MakesRoom: true } order
+        && (view.Observed.Directory.StoredWal is not { HasRecycled: false } stored || !order.Remove.IsEmpty
+            || (stored.Redo.IsValid && order.Fork != stored.RewindStart?.Fork));
 
     private static bool IsWalFull(NodeView view) => view.Memory.Disks.Data is { State: DiskState.Full, Volumes.Wal.FreeBytes: var free }
         && free < 2 * Math.Max(DiskHealth.DataBytes, view.Observed.Postgres.SegmentBytes);
@@ -68,15 +71,33 @@ public static class SpaceRules
         ulong end = LowSpace.EndOfWal(view.Observed).Value, limit = end - Math.Min(end, (ulong)stored.KeepBytes);
         foreach (ReplicationSlot slot in stored.Slots.Concat(view.Observed.Slots.All))
             if (SlotPlan.NeededFrom(view, slot) is { } from) limit = Math.Min(limit, from.Value);
-        if (state.LatestPromotion is { } latest && latest.Timeline != data.Timeline && WalOrigin.WhyDiverged(state, data) is not null)
+        if (IsDiverged(state, data))
         {
-            // pg_rewind reads from the last checkpoint before the fork, whose position is unknown once a later one exists.
-            if (state.SwitchPointOf(data.Timeline) is not { } fork || (data.ControlLsn >= fork && !view.Traits.RestoresFromArchive)) return default;
-            limit = Math.Min(limit, fork.Value);
+            if (state.SwitchPointOf(data.Timeline) is not { } switchPoint) return default;
+            limit = Math.Min(limit, switchPoint.Value);
+        }
+        if (ForkToSearch(view, data) is { } fork)
+        {
+            if (stored.RewindStart is not { Redo: { } redo } found || found.Fork != fork) return default;
+            limit = Math.Min(limit, redo.Value);
         }
         long first = SegmentRange.SegmentOf(new(limit), view.Observed.Postgres.SegmentBytes);
         return new WalSet(stored.Finished.Ranges.Select(files => files with { End = Math.Min(files.End, first) })) - Unarchived(view);
     }
+
+    private static bool IsDiverged(ClusterState state, PresentData data) =>
+        state.LatestPromotion is { } latest && latest.Timeline != data.Timeline
+        && WalOrigin.WhyDiverged(state, data) is not null;
+
+    /// <summary>
+    /// pg_rewind reads from the last checkpoint before the fork. That checkpoint must be found in the WAL if the
+    /// control file names a later one, and no archive can supply the files.
+    /// </summary>
+    private static TimelineFork? ForkToSearch(NodeView view, PresentData data) =>
+        !view.Traits.RestoresFromArchive && IsDiverged(view.State, data)
+        && view.State.SwitchPointOf(data.Timeline) is { } fork && data.ControlLsn >= fork
+            ? new(data.Timeline, fork)
+            : null;
 
     /// <summary>
     /// The unarchived files of which this member may have the only copy. A standby marks all WAL as archived. Its copies

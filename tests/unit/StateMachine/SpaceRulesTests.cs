@@ -71,6 +71,12 @@ public sealed class SpaceRulesTests
         Assert.Equal(Stored.Finished, Removed(View(stored)));
     }
 
+    [Theory]
+    [InlineData("forgotten", true)]
+    [InlineData("c", false)]
+    public void The_warning_advises_dropping_a_slot_only_if_no_member_owns_it(string slot, bool advises) =>
+        Assert.Equal(advises, new LowSpace(0, 1 << 30, slot).Problem(cluster.State).Message.Contains("slots --drop"));
+
     [Fact]
     public void A_diverged_member_keeps_the_wal_that_pg_rewind_cannot_fetch()
     {
@@ -80,6 +86,14 @@ public sealed class SpaceRulesTests
         cluster.Promote(2, 1, In(300));
         Assert.Equal(Files(1, 1, 299), Removed(View(Stored)));
         Assert.True(Removed(View(Stored).WithTraits(new())).IsEmpty);
+
+        NodeView Searched(long fork, Lsn? redo) =>
+            View(Stored with { RewindStart = new(new(new(1), new(In(fork))), redo) }).WithTraits(new());
+        Assert.Equal("disk.wait", RuleOf(View(Stored).WithTraits(new())));
+        Assert.Equal(Files(1, 1, 249), Removed(Searched(300, new(In(250)))));
+        Assert.True(Removed(Searched(350, new(In(320)))).IsEmpty);
+        Assert.True(Removed(Searched(300, null)).IsEmpty);
+        Assert.NotEqual("disk.wait", RuleOf(Searched(300, null)));
     }
 
     [Fact]
