@@ -29,7 +29,7 @@ internal sealed class SweepCluster : IAsyncDisposable
         }
     }
 
-    public ChaosCluster Hosts { get; } = new(new() { HasRealReboots = true });
+    public ChaosCluster Hosts { get; } = new(new() { HasRealReboots = true, LoginSeconds = 15 });
 
     /// <summary>The nodes whose service is enabled.</summary>
     public IReadOnlyList<ChaosNode> Members => members;
@@ -154,7 +154,7 @@ internal sealed class SweepCluster : IAsyncDisposable
             TargetSessionAttributes = "primary", HostRecheckSeconds = 1,
         };
         // During an outage, each attempt costs a login with TLS on every standby.
-        return new([anyPrimary.ConnectionString], TimeSpan.FromMilliseconds(50))
+        return new([anyPrimary.ConnectionString], TimeSpan.FromMilliseconds(250))
         {
             ReconnectPause = TimeSpan.FromSeconds(1),
         };
