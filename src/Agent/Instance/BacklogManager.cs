@@ -25,6 +25,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
     private readonly Dictionary<string, (int Count, long RetryMs)> failures = [];
     private string? current;
     private SegmentRange? lastArchived;
+    private WalSet checkedForMarks;
     private string failure = "";
     private long progressMs, pausedUntilMs;
     private int failuresInARow;
@@ -177,6 +178,8 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         WalBacklog backlog = BacklogOf(now);
         backlog.Skip(now.Discard);
         if (collects) Collect(now);
+        backlog.TakeUnmarked(now.Unconfirmed - checkedForMarks, Reload);
+        checkedForMarks = now.Unconfirmed;
         backlog.Add((now.Keep - backlog.Archived(null) - backlog.SetOf(backlog.Names())).Files().Select(file => file.Name(now.SegmentBytes)), Reload);
         // In this order, a call that ends meanwhile is seen either as running or by its result.
         HashSet<string> running = backlog.Names().Count == 0 ? [] : instance.ArchiveCalls.Find();

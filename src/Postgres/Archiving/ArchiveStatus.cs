@@ -56,7 +56,9 @@ public sealed class ArchiveStatus(string dataDir)
         if (names.Count > 0) DurableFile.FsyncDirectory(directory);
     }
 
-    /// <summary>Marks a segment that is not complete, so that a promotion does not archive it as <c>.partial</c>.</summary>
+    /// <summary>
+    /// Marks a segment that is not waiting, so that PostgreSQL never archives it, not even as <c>.partial</c>.
+    /// </summary>
     public void Skip(string name) => DurableFile.Write(Path.Combine(directory, name + ".done"), "", DataFileMode.Of(dataDir));
 
     /// <summary>
@@ -70,11 +72,18 @@ public sealed class ArchiveStatus(string dataDir)
         foreach (TimelineSwitch fork in TimelineHistory.Parse(timeline, history)?.Ancestors ?? [])
         {
             string name = Divergence.SegmentName(fork.Timeline, fork.SwitchPoint, segmentBytes);
-            string mark = Path.Combine(directory, name);
-            if (File.Exists(Path.Combine(wal, name)) && !File.Exists(mark + ".ready") && !File.Exists(mark + ".done"))
-                DurableFile.WriteUnflushed(mark + ".done", "", DataFileMode.Of(dataDir));
+            if (IsUnmarked(name))
+                DurableFile.WriteUnflushed(Path.Combine(directory, name + ".done"), "", DataFileMode.Of(dataDir));
         }
     }
+
+    /// <summary>
+    /// Whether a file exists without a mark. The order of the checks makes them safe beside PostgreSQL, which renames
+    /// the mark first, and later removes the file before its mark.
+    /// </summary>
+    internal bool IsUnmarked(string name) =>
+        !File.Exists(Path.Combine(directory, name + ".ready")) && !File.Exists(Path.Combine(directory, name + ".done"))
+        && File.Exists(Path.Combine(wal, name));
 
     /// <summary>History files come first, because a promotion elsewhere needs them to choose its timeline.</summary>
     internal static IReadOnlyList<string> InOrder(IEnumerable<string> names) =>

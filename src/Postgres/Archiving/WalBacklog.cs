@@ -56,6 +56,19 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
         status.MarkDone(waiting);
     }
 
+    /// <summary>
+    /// Takes those of a primary's complete segments that have no mark. PostgreSQL does not flush a new mark
+    /// (XLogArchiveNotify), and after a power loss skips the segment until a checkpoint wants to remove it.
+    /// </summary>
+    public void TakeUnmarked(WalSet complete, Action reload)
+    {
+        if (complete.IsEmpty) return;
+        string[] unmarked = [.. NamesIn(wal).Where(name =>
+            SegmentRange.Parse(name, segmentBytes) is { } file && complete.Contains(file) && status.IsUnmarked(name))];
+        Add(unmarked, reload);
+        Array.ForEach(unmarked, status.Skip);
+    }
+
     /// <summary>Takes waiting files away from PostgreSQL's archiver without keeping them.</summary>
     public void Skip(WalSet files)
     {

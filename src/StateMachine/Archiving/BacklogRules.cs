@@ -62,6 +62,7 @@ public static class BacklogRules
         return order with
         {
             IsTracked = true,
+            Unconfirmed = order.Writing is { } writing ? Unconfirmed(archive, writing) : default,
             Keep = view.Server is StandbyServer standby && view.Report.ReplicationState == "streaming"
                 ? Replayed(archive.Gaps() - discarded, SegmentRange.SegmentOf(standby.ReplayLsn, segmentBytes))
                 : inherited,
@@ -215,6 +216,13 @@ public static class BacklogRules
         return CanArchive(view.State, view.Self)
             ? archive.Change(archive.Where(static wal => wal is { Owner: null, IsGap: true, IsDiscarded: false }) & able, wal => wal with { Owner = view.Self })
             : archive;
+    }
+
+    private static WalSet Unconfirmed(ArchiveState archive, SegmentRange writing)
+    {
+        var complete = new WalSet(new SegmentRange(writing.Timeline, 1, writing.First));
+        // Right after a promotion, the record does not have the new timeline yet.
+        return archive.Timeline < writing.Timeline ? complete : complete & archive.Where(static wal => !wal.IsDiscarded);
     }
 
     private static WalSet Replayed(WalSet files, long segment) => new(files.Ranges.Select(range => range with { End = Math.Min(range.End, segment) }));
