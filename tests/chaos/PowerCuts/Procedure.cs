@@ -124,7 +124,24 @@ internal sealed record Procedure(string Name, int Members, Func<Trial, Task> Run
         }, () => IsDiscardedAsync(primary));
         await trial.EndAsync();
         foreach (ChaosNode node in cluster.Members) Assert.True(await IsDiscardedAsync(node), $"{node.Name} was not restored");
+        await VerifyArchiveAsync(trial);
         cluster.Writer.Resume();
+    }
+
+    /// <summary>The archive gets every segment of the current timeline that the primary has.</summary>
+    private static async Task VerifyArchiveAsync(Trial trial)
+    {
+        ChaosNode primary = await trial.Cluster.SettleAsync();
+        string[] complete = await primary.SqlAsync<string[]>("""
+            SELECT coalesce(array_agg(name), '{}') FROM pg_ls_waldir(), pg_walfile_name(pg_current_wal_lsn()) AS writing
+            WHERE length(name) = 24 AND left(name, 8) = left(writing, 8) AND name < writing
+            """);
+        foreach (string segment in complete)
+        {
+            await Wait.UntilAsync($"{segment} in the archive", () => Directory
+                .EnumerateFiles(Path.Combine(Repository(trial), "archive"), segment + "-*", SearchOption.AllDirectories)
+                .Any());
+        }
     }
 
     public static async Task<(ChaosNode Primary, ChaosNode Standby, ChaosNode Other)> RolesAsync(Trial trial)
