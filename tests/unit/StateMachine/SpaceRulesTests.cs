@@ -87,7 +87,7 @@ public sealed class SpaceRulesTests
         Assert.Equal(Files(1, 1, 299), Removed(View(Stored)));
         Assert.True(Removed(View(Stored).WithTraits(new())).IsEmpty);
 
-        NodeView Searched(long fork, Lsn? redo) =>
+        NodeView Searched(int fork, Lsn? redo) =>
             View(Stored with { RewindStart = new(new(new(1), new(In(fork))), redo) }).WithTraits(new());
         Assert.Equal("disk.wait", RuleOf(View(Stored).WithTraits(new())));
         Assert.Equal(Files(1, 1, 249), Removed(Searched(300, new(In(250)))));
