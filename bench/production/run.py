@@ -7,7 +7,6 @@ import argparse
 import contextlib
 import os
 import random
-import re
 import signal
 import subprocess
 import time
@@ -15,10 +14,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from client import Client
-from hosts import Cluster, Host, run, run_in_namespaces, wait
+from hosts import Cluster, Host, run, run_in_namespaces
 
-CASES = ["loss", "interruption", "freeze", "saturation", "recovery", "fence"]
-BUSY_CONNECTIONS = 2000
+CASES = ["loss", "interruption", "freeze", "saturation", "recovery"]
 RELATION_FILES = 100_000
 
 
@@ -99,24 +97,6 @@ class Cases:
             with background(*[disk_load(primary)] * is_busy):
                 with self.measured(f"Killed postmaster: {method}, {'busy' if is_busy else 'idle'} disk"):
                     os.kill(primary.postmaster(), signal.SIGKILL)
-
-    def fence(self) -> None:
-        self.cluster.configure("--pg", f"max_connections={BUSY_CONNECTIONS + 50}")
-        self.cluster.healthy().command("restart", "main", "--rolling", "--force")
-        primary = self.cluster.healthy()
-        script = primary.disk / "busy.sql"
-        script.write_text("SET synchronous_commit = off \\; "
-                          "INSERT INTO visits SELECT FROM generate_series(1, 50000) AS i WHERE i = 1;")
-        postmaster, logged = primary.postmaster(), len(primary.log.read_text())
-        children = Path(f"/proc/{postmaster}/task/{postmaster}/children")
-        with background([*primary.tool("pgbench"), "-n", "-T300", f"-c{BUSY_CONNECTIONS}", "-j100", f"-f{script}"]):
-            # The load begins with the last connection. The agent hangs just before, and leaves the fence to the guard.
-            wait("the connections", lambda: len(children.read_text().split()) >= BUSY_CONNECTIONS - 40)
-            primary.agent.send_signal(signal.SIGSTOP)
-            wait("the fence", lambda: not children.exists())
-        primary.agent.send_signal(signal.SIGCONT)
-        reports = wait("the report", lambda: re.findall("The guard fenced .*", primary.log.read_text()[logged:]))
-        print(*reports, sep="\n", flush=True)
 
 
 def main() -> None:

@@ -49,13 +49,14 @@ app_sql() { app_client "psql -XAt 'host=10.34.0.10 user=app sslmode=verify-full 
 has_orders() { [ "$(app_sql 'SELECT count(*) FROM orders')" = "$1" ]; }
 
 # The hosts keep their data outside the overlay file system, and share a directory that stands for the network file system.
+# shellcheck disable=SC2120 # fence.sh passes further arguments for systemd-nspawn.
 boot_production_hosts() {
   local name
   mkdir -p "$dir/backups"
   for name in "${hosts[@]}"; do
     mkdir -p "$dir/hosts/$name/raft" && cp -a "$dir/host/var/lib/postgresql" "$dir/hosts/$name/" || return
   done
-  boot_hosts --capability=CAP_NET_ADMIN --bind="$dir/backups:/mnt/backups" \
+  boot_hosts "$@" --capability=CAP_NET_ADMIN --bind="$dir/backups:/mnt/backups" \
     --bind="$dir/hosts/%host/raft:/var/lib/patroni-raft" --bind="$dir/hosts/%host/postgresql:/var/lib/postgresql" || return
   for name in "${hosts[@]}"; do as_client scp -q -F "$dir/ssh_config" "$new" "$name:patroni-raft_new_amd64.deb" || return; done
 }
