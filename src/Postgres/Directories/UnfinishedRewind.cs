@@ -27,6 +27,7 @@ internal static class UnfinishedRewind
         {
             return;
         }
+        new CommonWal(settings.DataDir).Release();
         DirectoryWork.Abandon(settings.StateDirectory);
     }
 

@@ -43,6 +43,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 {
     private const long MaximumLogBytes = 4 << 20;
     private readonly ServerConfiguration configuration = new(settings);
+    private readonly CommonWal commonWal = new(settings.DataDir);
     private bool timedOut, hidesSocket;
 
     /// <summary>The output of crash recovery and pg_rewind, since the last attempt that began on intact data.</summary>
@@ -206,7 +207,22 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         ServerLogs.Save(settings, logger);
         RewindFingerprint before = RewindFingerprint.Take(settings.DataDir, new LocalTimelines(settings.DataDir, control).SegmentsForRewind(history));
         (work with { StartedAt = DateTimeOffset.UtcNow, Before = before, SourceTimeline = history.Timeline }).Write(settings.StateDirectory);
+        ProtectCommonWal(history, control);
         return null;
+    }
+
+    /// <summary>A failure does not stop the rewind, because the leader or the archive may have that WAL.</summary>
+    private void ProtectCommonWal(TimelineHistory history, ControlData control)
+    {
+        try
+        {
+            if (new LocalTimelines(settings.DataDir, control).Fork(history) is { } fork)
+                commonWal.Protect(fork, history, control.WalSegmentSizeBytes);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            LogUnprotected(settings.DataDir, ErrorText.Of(error));
+        }
     }
 
     private async Task<RewindResult> RewindAsync(PostgresAddress leader, ControlData control, string why, FollowMark? mark, CancellationToken cancellation)
@@ -252,7 +268,12 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         // pg_rewind keeps the segments that it read, also of a timeline above its source's. A later promotion takes that number again, and recovery would then
         // read the abandoned WAL. The control file names the source's timeline only if pg_rewind had work to do, and so wrote backup_label.
         if (DataDirectory.WasNeverStarted(settings.DataDir)
-            && (await DataDirectory.ReadControlDataAsync(settings)).Control is { MinRecoveryEndTimeline: { IsKnown: true } source }) RemoveWalAbove(source);
+            && (await DataDirectory.ReadControlDataAsync(settings)).Control is { MinRecoveryEndTimeline: { IsKnown: true } source } control)
+        {
+            RemoveWalAbove(source);
+            commonWal.Restore(control.WalSegmentSizeBytes);
+        }
+        commonWal.Release();
         Incarnation incarnation = DirectoryWork.CompleteCopy(settings, mark);
         LogDone(settings.DataDir, leader);
         return new RewindResult.Done(why, incarnation);
@@ -332,6 +353,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     private partial void LogRecovering(string dataDir, string state);
     [LoggerMessage(Level = LogLevel.Information, Message = "Rewound {DataDir} to the timeline of {Leader}")]
     private partial void LogDone(string dataDir, string leader);
+    [LoggerMessage(Level = LogLevel.Warning, Message = "pg_rewind may delete WAL that {DataDir} needs: {Reason}. "
+        + "If the member then waits for a removed segment, reinitialize it")]
+    private partial void LogUnprotected(string dataDir, string reason);
     [LoggerMessage(Level = LogLevel.Error, Message = "pg_rewind of {DataDir} failed: {Reason}")]
     private partial void LogFailed(string dataDir, string reason);
 }

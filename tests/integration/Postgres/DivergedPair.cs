@@ -15,9 +15,10 @@ internal sealed record DivergedPair(TestInstance Target, TestInstance Leader, Ls
     public string Mark => DirectoryWork.PathIn(Target.Settings.StateDirectory);
 
     /// <summary>The former primary still runs.</summary>
-    public static async Task<DivergedPair> StartAsync()
+    public static async Task<DivergedPair> StartAsync(Func<TestInstance, Task>? beforeFork = null)
     {
         TestInstance target = await TestInstance.PrimaryAsync("a"), leader = await TestInstance.StandbyOfAsync(target, "b");
+        if (beforeFork is not null) await beforeFork(target);
         // The fork then lies inside a segment, which both servers have.
         Lsn end = await target.EndOfRecordsAsync();
         await leader.UntilAsync(s => s.ReplayLsn >= end);
@@ -61,6 +62,11 @@ internal sealed record DivergedPair(TestInstance Target, TestInstance Leader, Ls
     {
         RewindResult result = await RewindAsync();
         Assert.True(result is RewindResult.Done, result.ToString());
+        await AssertFollowsAsync();
+    }
+
+    public async Task AssertFollowsAsync()
+    {
         await Target.StartAsync(LaunchMode.Standby, Leader);
         Lsn end = await Leader.EndOfRecordsAsync();
         await Target.UntilAsync(s => s.ReplayLsn >= end);

@@ -1,0 +1,51 @@
+using Patroni.Raft.Postgres.Provisioning;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Postgres;
+
+/// <summary>A rewound server needs WAL from before the fork, which the leader may have removed.</summary>
+public sealed class RewindCommonWalTests
+{
+    [Fact]
+    public async Task Rewound_server_keeps_the_wal_of_a_spread_checkpoint_and_of_a_long_record()
+    {
+        await using DivergedPair pair = await DivergedPair.StartAsync(static async target =>
+        {
+            await target.SqlAsync("SELECT 1 FROM pg_create_physical_replication_slot('keeps_all', true)");
+            await SpreadCheckpointAsync(target);
+            await target.SqlAsync("SELECT pg_logical_emit_message(true, 'long', repeat('x', 2 * setting::int))::text "
+                + "FROM pg_settings WHERE name = 'wal_segment_size'");
+        });
+        string first = (string)(await pair.Target.SqlAsync("SELECT redo_wal_file FROM pg_control_checkpoint()"))!;
+        await pair.Target.StopAsync();
+        // Later checkpoints of the leader would remove these segments.
+        Array.ForEach(Directory.GetFiles(pair.InLeader("pg_wal"), "00000001*"), File.Delete);
+        string[] directories = Directory.GetDirectories(pair.InTarget("pg_wal"));
+
+        // A failed attempt must not leave links that retain the WAL.
+        Assert.IsType<RewindResult.Failed>(await pair.RewindWithAsync("exit 1"));
+        Assert.Equivalent(directories, Directory.GetDirectories(pair.InTarget("pg_wal")), strict: true);
+
+        Assert.IsType<RewindResult.Done>(await pair.RewindAsync());
+        Assert.Equivalent(directories, Directory.GetDirectories(pair.InTarget("pg_wal")), strict: true);
+        IEnumerable<string> segments = Directory.GetFiles(pair.InTarget("pg_wal"), "00000001????????????????");
+        Assert.Equal(first, Path.GetFileName(segments.Min(StringComparer.Ordinal)));
+        await pair.AssertFollowsAsync();
+    }
+
+    /// <summary>Writes a checkpoint whose record is in a later segment than its redo position.</summary>
+    private static async Task SpreadCheckpointAsync(TestInstance server)
+    {
+        await server.SqlAsync("CREATE TABLE dirty AS SELECT generate_series(1, 100000)");
+        Task checkpoint = server.SqlAsync((await server.ControlAsync()).MajorVersion >= 15
+            ? "SELECT pg_backup_start('spread')::text"
+            : "SELECT pg_start_backup('spread', false, false)::text");
+        await Wait.UntilAsync("the checkpoint to begin", async () => await server.SqlAsync(
+            "SELECT wait_event IS DISTINCT FROM 'CheckpointerMain' FROM pg_stat_activity "
+            + "WHERE backend_type = 'checkpointer'") is true);
+        await server.SqlAsync("INSERT INTO dirty VALUES (0); SELECT pg_switch_wal()::text");
+        await server.SqlAsync("ALTER SYSTEM SET checkpoint_completion_target = 0");
+        await server.SqlAsync("SELECT pg_reload_conf()");
+        await checkpoint;
+    }
+}
