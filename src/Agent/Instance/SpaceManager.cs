@@ -65,7 +65,7 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
 
     private void KeepRoom(SpaceOrder order)
     {
-        var reserve = new SpaceReserve(instance.Settings.DataDir);
+        var reserve = SpaceReserve.ForWal(instance.Settings.DataDir);
         if (order.FillsReserve) reserve.Fill();
         if (!order.MakesRoom) return;
         reserve.Use();
@@ -87,7 +87,10 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
         });
         foreach (string files in removed.Ranges.Select(range => range.Describe(control.WalSegmentSizeBytes))) LogRemoved(log, files);
         if (order.Fork != rewindStart?.Fork)
-            rewindStart = order.Fork is { } fork ? segments.FindRewindStart(fork, ending) : null;
+        {
+            var common = new CommonWal(instance.Settings.DataDir);
+            rewindStart = order.Fork is { } fork ? common.FindStart(fork, control.WalSegmentSizeBytes, ending) : null;
+        }
         return segments.Read() with { RewindStart = rewindStart };
     }
 

@@ -57,7 +57,13 @@ public static class NodeHost
         ThreadPool.SetMinThreads(PromptThreads, PromptThreads);
         using var trim = new Timer(static _ => ProcessMemory.Trim(), null, Settled, TrimEvery);
         // The log and the Raft log may be on the full disk of the WAL. A disk that hangs must not hold up the start.
-        if (node.Postgresql is { } postgres) await Task.WhenAny(Task.Run(new SpaceReserve(postgres.DataDirectory).Use), Task.Delay(StuckLook));
+        if (node.Postgresql is { } postgres)
+        {
+            Task room = Task.WhenAll(
+                Task.Run(SpaceReserve.ForWal(postgres.DataDirectory).Use),
+                Task.Run(SpaceReserve.ForDirectoryWork(postgres.StateDirectory).Use));
+            await Task.WhenAny(room, Task.Delay(StuckLook));
+        }
         using var logging = new NodeLogging(node.Log, node.Name);
         using ILoggerFactory loggers = logging.Loggers;
         using var manager = new ServiceManager();

@@ -1,9 +1,7 @@
 using System.Globalization;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Archiving;
@@ -43,21 +41,6 @@ public sealed class OldSegments(string dataDir, ControlData control, WalRetentio
         DurableFile.FsyncDirectory(wal);
         foreach (string name in names) File.Delete(MarkOf(name, ".done"));
         return removed;
-    }
-
-    /// <summary>Searches backwards for the last checkpoint before a fork, as pg_rewind does (parsexlog.c).</summary>
-    public RewindStart FindRewindStart(TimelineFork fork, CancellationToken cancellation)
-    {
-        using var reader = new WalReader(wal, fork.Timeline, segmentBytes, cancellation);
-        for (Lsn end = fork.SwitchLsn; end.IsValid;)
-        {
-            Lsn start = new((end.Value - 1) / (ulong)segmentBytes * (ulong)segmentBytes);
-            if (WalReader.Find(wal, Divergence.SegmentName(fork.Timeline, start, segmentBytes)) is null) break;
-            IEnumerable<WalRecord> records = reader.Read(start).TakeWhile(record => record.Start < end);
-            if (records.LastOrDefault(static record => record.Redo is not null).Redo is { } redo) return new(fork, redo);
-            end = start;
-        }
-        return new(fork, null);
     }
 
     private string MarkOf(string name, string suffix) => Path.Combine(wal, "archive_status", name + suffix);

@@ -90,6 +90,9 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
     /// <summary>Writes the mark with the present stamp of the control file. Four fixed lines are followed by optional lines of a key and a value.</summary>
     internal void Write(string stateDirectory)
     {
+        // The tool may have filled the disk, and its files cannot be removed without another mark.
+        var reserve = SpaceReserve.ForDirectoryWork(stateDirectory);
+        reserve.Remove();
         WorkEvidence.Flush(DataDir);
         (string Key, string? Value)[] optional =
         [
@@ -108,6 +111,7 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
         DurableFile.Write(PathIn(stateDirectory),
             string.Create(CultureInfo.InvariantCulture, $"{Kind}\n{StartedAt.ToUnixTimeSeconds()}\n{Source.ReplaceLineEndings(" ")}\n{DataDir}\n")
             + string.Concat(optional.Where(static line => line.Value is not null).Select(static line => $"{line.Key} {line.Value}\n")));
+        if (!IsSealed) reserve.Fill();
     }
 
     /// <summary>Makes the work's result durable, then removes the mark.</summary>
@@ -160,7 +164,11 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
     }
 
     /// <summary>Removes the mark: the directory was emptied or moved away.</summary>
-    internal static void Abandon(string stateDirectory) => DurableFile.Delete(PathIn(stateDirectory));
+    internal static void Abandon(string stateDirectory)
+    {
+        SpaceReserve.ForDirectoryWork(stateDirectory).Remove();
+        DurableFile.Delete(PathIn(stateDirectory));
+    }
 
     /// <summary>The unfinished work on this directory, if any. A mark that cannot be parsed has the kind <see cref="DirectoryWorkKind.Unknown"/>.</summary>
     public static DirectoryWork? Find(string stateDirectory, string dataDir)

@@ -41,7 +41,8 @@ internal static class RewindChecks
 
     /// <summary>Changes nothing. Returns the obstacle with its remedy, the largest possible growth in bytes, and whether the leader has a socket.</summary>
     internal static async Task<(string? Obstacle, long Growth, bool HasSocket)> RunAsync(
-        PostgresAddress leader, PostgresSettings settings, Action<string>? stalled, Action<Exception> failed, CancellationToken cancellation)
+        PostgresAddress leader, PostgresSettings settings, string[] keptSegments, Action<string>? stalled,
+        Action<Exception> failed, CancellationToken cancellation)
     {
         (Dictionary<string, SourceFile>? source, string? error) = await ListAsync(leader, settings, isClone: false, stalled, failed, cancellation);
         if (source is null)
@@ -55,6 +56,10 @@ internal static class RewindChecks
         {
             return ($"{ErrorText.Of(denied)}. Give user {Environment.UserName} access to that path, or move it out of the data directory", 0, false);
         }
+        // These files stay, so they free no space.
+        IEnumerable<string> staying = keptSegments.Select(static name => $"pg_wal/{name}").Except(source.Keys)
+            .Concat(local.Keys.Where(static path => path.Contains(CommonWal.LinksName, StringComparison.Ordinal)));
+        foreach (string path in staying.ToArray()) local.Remove(path);
         string dataDir = settings.DataDir;
         return (WhyNotWritable(dataDir, source, local) ?? WhyNoSpace(dataDir, source, local),
             source.Sum(file => Math.Max(0, file.Value.Size - SizeOf(local.GetValueOrDefault(file.Key)))), source.Keys.Any(SocketHider.IsSocket));

@@ -29,7 +29,7 @@ public static class RewindTrial
         limit.CancelAfter(Limit);
         try
         {
-            return (await RewindChecks.RunAsync(address, settings, null, static _ => { }, limit.Token)).Obstacle;
+            return (await RewindChecks.RunAsync(address, settings, [], null, static _ => { }, limit.Token)).Obstacle;
         }
         catch (Exception unfinished) when (unfinished is OperationCanceledException or FileNotFoundException or DirectoryNotFoundException)
         {

@@ -123,14 +123,17 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             }
         }
         if (Obstacle(control) is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
+        // With an archive, recovery fetches these segments one by one, which needs less space.
+        string[] kept = again || HasRestoreCommand(settings) ? [] : commonWal.Find(control, source.History, cancellation);
         (string? refusal, long growth, bool hasSocket) = source.MissingPrivileges is { } grant
             ? (grant, 0, false)
-            : await RewindChecks.RunAsync(leader, settings, Stalled, NoteFailure, cancellation);
+            : await RewindChecks.RunAsync(leader, settings, kept, Stalled, NoteFailure, cancellation);
         hidesSocket = hasSocket && control.MajorVersion >= 15;
         if (hidesSocket) refusal ??= await WhySocketStaysAsync(isHidden: false);
         if (refusal is not null) return Fail($"pg_rewind was not started: {refusal}");
         LogRewinding(settings.DataDir, why);
         if (!again && await PrepareAsync(leader, source.History, control, growth, cancellation) is { } failure) return Fail(failure);
+        if (!again) ProtectCommonWal(kept);
         return await RewindAsync(leader, control, why, mark, cancellation);
     }
 
@@ -207,17 +210,15 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         ServerLogs.Save(settings, logger);
         RewindFingerprint before = RewindFingerprint.Take(settings.DataDir, new LocalTimelines(settings.DataDir, control).SegmentsForRewind(history));
         (work with { StartedAt = DateTimeOffset.UtcNow, Before = before, SourceTimeline = history.Timeline }).Write(settings.StateDirectory);
-        ProtectCommonWal(history, control);
         return null;
     }
 
-    /// <summary>A failure does not stop the rewind, because the leader or the archive may have that WAL.</summary>
-    private void ProtectCommonWal(TimelineHistory history, ControlData control)
+    /// <summary>A failure does not stop the rewind, because the leader may still have that WAL.</summary>
+    private void ProtectCommonWal(string[] segments)
     {
         try
         {
-            if (new LocalTimelines(settings.DataDir, control).Fork(history) is { } fork)
-                commonWal.Protect(fork, history, control.WalSegmentSizeBytes);
+            commonWal.Protect(segments);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -13,6 +13,9 @@ internal sealed class FailingTool(ChaosNode node, string name)
     /// <summary>Whether the run that was to fail has ended.</summary>
     public bool HasFailed => File.Exists(Script + ".failed");
 
+    /// <summary>Whether the run that is to fail has not begun yet.</summary>
+    public bool IsArmed => File.Exists(Script + ".armed");
+
     /// <summary>Writes the scripts of both tools, and names them in the node's <c>postgresql</c> section.</summary>
     public static void Install(ChaosNode node, JsonNode postgresql)
     {
@@ -31,8 +34,10 @@ internal sealed class FailingTool(ChaosNode node, string name)
                   kill-at-write) prlimit --core=0 --fsize="$amount" "$tool" "$@" ;;
                   write-error) (trap '' XFSZ; exec prlimit --fsize="$amount" "$tool" "$@") ;;
                   end) "$tool" "$@" ;;
+                  fill) "$tool" "$@"; cat /dev/zero >'{{node.DataDirectory}}/filler' ;;
                 esac
                 mv "$0.running" "$0.failed"
+                [ "$amount" != hang ] || exec sleep infinity
                 case $how in start | write-error) exit 1 ;; *) kill -KILL $$ ;; esac
 
                 """);
@@ -58,6 +63,14 @@ internal sealed class FailingTool(ChaosNode node, string name)
             < 0.9 => $"write-error {bytes}",
             _ => "end",
         };
+        return Arm(how);
+    }
+
+    /// <summary>Makes the next run fill the disk, and then fail or hang.</summary>
+    public void ArmToFillDisk(bool hangs) => Arm(hangs ? "fill hang" : "fill");
+
+    private string Arm(string how)
+    {
         File.Delete(Script + ".failed");
         File.WriteAllText(Script + ".new", how + "\n");
         File.Move(Script + ".new", Script + ".armed", overwrite: true);

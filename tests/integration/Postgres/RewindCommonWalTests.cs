@@ -1,4 +1,7 @@
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.UnitTests;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -31,6 +34,23 @@ public sealed class RewindCommonWalTests
         IEnumerable<string> segments = Directory.GetFiles(pair.InTarget("pg_wal"), "00000001????????????????");
         Assert.Equal(first, Path.GetFileName(segments.Min(StringComparer.Ordinal)));
         await pair.AssertFollowsAsync();
+    }
+
+    [Fact]
+    public async Task Links_of_an_unfinished_rewind_do_not_block_the_removal_of_a_separate_wal_directory()
+    {
+        await using DivergedPair pair = await DivergedPair.StartAsync(
+            static target => target.SqlAsync("CHECKPOINT; SELECT pg_switch_wal()::text"));
+        VerifiedStopped stopped = await pair.Target.StopAsync();
+        string wal = Path.Combine(pair.Target.Root, "wal");
+        Directory.Move(pair.InTarget("pg_wal"), wal);
+        Directory.CreateSymbolicLink(pair.InTarget("pg_wal"), wal);
+        Assert.IsType<RewindResult.Failed>(await pair.RewindWithAsync(": > base/1/pg_filenode.map; exit 1"));
+        Assert.NotEmpty(Directory.GetFiles(Path.Combine(wal, CommonWal.LinksName)));
+
+        DataDirectory.Wipe(pair.Target.Settings, stopped, Permits.Remove);
+
+        Assert.Empty(Directory.GetFileSystemEntries(wal));
     }
 
     /// <summary>Writes a checkpoint whose record is in a later segment than its redo position.</summary>
