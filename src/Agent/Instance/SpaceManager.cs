@@ -4,6 +4,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;

@@ -222,7 +222,7 @@ public static partial class AttachedDirectories
             bool known = Directory.Exists(entry)
                 // WAL-G and WAL-E keep prefetched segments and their record of uploads beside the WAL.
                 ? name is "archive_status" or "summaries" or ".wal-g" or "walg_data" or ".wal-e" or Archiving.WalBacklog.LinksName
-                    or CommonWal.LinksName
+                    or RewindLinks.Name
                 : WalName().IsMatch(name) || name is FailedDirectories.MarkName or ProbeName or SpaceReserve.FileName;
             if (!known)
                 throw new IOException(

@@ -27,7 +27,7 @@ internal static class UnfinishedRewind
         {
             return;
         }
-        new CommonWal(settings.DataDir).Release();
+        new RewindLinks(settings.DataDir).Release();
         DirectoryWork.Abandon(settings.StateDirectory);
     }
 

@@ -58,7 +58,7 @@ internal static class RewindChecks
         }
         // These files stay, so they free no space.
         IEnumerable<string> staying = keptSegments.Select(static name => $"pg_wal/{name}").Except(source.Keys)
-            .Concat(local.Keys.Where(static path => path.Contains(CommonWal.LinksName, StringComparison.Ordinal)));
+            .Concat(local.Keys.Where(static path => path.Contains(RewindLinks.Name, StringComparison.Ordinal)));
         foreach (string path in staying.ToArray()) local.Remove(path);
         string dataDir = settings.DataDir;
         return (WhyNotWritable(dataDir, source, local) ?? WhyNoSpace(dataDir, source, local),

@@ -43,7 +43,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 {
     private const long MaximumLogBytes = 4 << 20;
     private readonly ServerConfiguration configuration = new(settings);
-    private readonly CommonWal commonWal = new(settings.DataDir);
+    private readonly RewindLinks links = new(settings.DataDir);
     private bool timedOut, hidesSocket;
 
     /// <summary>The output of crash recovery and pg_rewind, since the last attempt that began on intact data.</summary>
@@ -124,7 +124,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         }
         if (Obstacle(control) is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
         // With an archive, recovery fetches these segments one by one, which needs less space.
-        string[] kept = again || HasRestoreCommand(settings) ? [] : commonWal.Find(control, source.History, cancellation);
+        string[] kept = again || HasRestoreCommand(settings)
+            ? []
+            : new CommonWal(settings.DataDir).Find(control, source.History, cancellation);
         (string? refusal, long growth, bool hasSocket) = source.MissingPrivileges is { } grant
             ? (grant, 0, false)
             : await RewindChecks.RunAsync(leader, settings, kept, Stalled, NoteFailure, cancellation);
@@ -218,7 +220,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     {
         try
         {
-            commonWal.Protect(segments);
+            links.Protect(segments);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -272,9 +274,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             && (await DataDirectory.ReadControlDataAsync(settings)).Control is { MinRecoveryEndTimeline: { IsKnown: true } source } control)
         {
             RemoveWalAbove(source);
-            commonWal.Restore(control.WalSegmentSizeBytes);
+            links.Restore(control.WalSegmentSizeBytes);
         }
-        commonWal.Release();
+        links.Release();
         Incarnation incarnation = DirectoryWork.CompleteCopy(settings, mark);
         LogDone(settings.DataDir, leader);
         return new RewindResult.Done(why, incarnation);

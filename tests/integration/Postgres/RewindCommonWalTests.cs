@@ -46,7 +46,7 @@ public sealed class RewindCommonWalTests
         Directory.Move(pair.InTarget("pg_wal"), wal);
         Directory.CreateSymbolicLink(pair.InTarget("pg_wal"), wal);
         Assert.IsType<RewindResult.Failed>(await pair.RewindWithAsync(": > base/1/pg_filenode.map; exit 1"));
-        Assert.NotEmpty(Directory.GetFiles(Path.Combine(wal, CommonWal.LinksName)));
+        Assert.NotEmpty(Directory.GetFiles(Path.Combine(wal, RewindLinks.Name)));
 
         DataDirectory.Wipe(pair.Target.Settings, stopped, Permits.Remove);
 
