@@ -15,7 +15,6 @@ public sealed class PartitionTests
         ChaosCluster.RunAsync(new() { SynchronousMode = "on", FastFailover = true }, async cluster =>
     {
         ChaosNode old = await cluster.PrimaryAsync();
-        await Wait.UntilAsync("a synchronous standby", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/sync"))).Length > 0);
         await old.SqlAsync("CREATE TABLE kept AS SELECT 7 AS i");
         ChaosNode[] others = [.. cluster.Nodes.Where(node => node != old)];
         foreach (ChaosNode other in others)
@@ -38,7 +37,6 @@ public sealed class PartitionTests
         ChaosCluster.RunAsync(new() { SynchronousMode = "quorum" }, async cluster =>
     {
         ChaosNode old = await cluster.PrimaryAsync();
-        await Wait.UntilAsync("two quorum standbys", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/quorum"))).Length == 2);
         await old.SqlAsync("CREATE TABLE payments (id int PRIMARY KEY)");
         string documented = Product.ReadShipped("docs/connecting.md").Split('\n').Single(static line => line.StartsWith("Host=", StringComparison.Ordinal));
         await using NpgsqlDataSource source = NpgsqlDataSource.Create(new NpgsqlConnectionStringBuilder(documented)

@@ -13,10 +13,21 @@ internal sealed partial class ChaosCluster
     {
         var patch = new JsonObject { ["synchronous_mode"] = mode, ["synchronous_mode_strict"] = isStrict };
         int standbys = mode switch { "off" => 0, "on" => 1, _ => DataNodes.Count(static node => node.IsVoter) - 1 };
-        await MakeSynchronousAsync(standbys, "'sync', 'quorum'", patch.ToJsonString());
-        await Wait.UntilAsync("the Raft log to have the synchronous standbys", async () =>
-            (await WhereAsync(IsSyncStandbyAsync)).Length == standbys
-            && (bool?)(await (await PrimaryAsync()).GetAsync("/config")).Json?["synchronous_mode_strict"] == isStrict);
+        await ChangeModeAsync(standbys, patch.ToJsonString());
+        await Wait.UntilAsync("the primary to have the new configuration", async () =>
+            (bool?)(await (await PrimaryAsync()).GetAsync("/config")).Json?["synchronous_mode_strict"] == isStrict);
+    }
+
+    /// <summary>
+    /// Whether the Raft log has that many synchronous standbys. PostgreSQL shows a standby's <c>sync_state</c> earlier,
+    /// when the standby may still lack commits and cannot be elected.
+    /// </summary>
+    public async Task<bool> HasSyncStandbysAsync(int count) => (await WhereAsync(IsSyncStandbyAsync)).Length == count;
+
+    private async Task ChangeModeAsync(int standbys, string patch)
+    {
+        await MakeSynchronousAsync(standbys, "'sync', 'quorum'", patch);
+        await Wait.UntilAsync("the Raft log to have the synchronous standbys", () => HasSyncStandbysAsync(standbys));
     }
 
     public Task<ChaosNode> SyncStandbyAsync() =>

@@ -131,7 +131,8 @@ internal sealed class SweepCluster : IAsyncDisposable
             Assert.Empty(rows.Except(found));
         }
         await Wait.UntilAsync("all standbys to be synchronous", async () => await (await SettleAsync())
-            .TrySqlAsync("SELECT count(*) FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')") as long? == members.Length - 1);
+            .TrySqlAsync("SELECT count(*) FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')") as long? == members.Length - 1
+            && await Hosts.HasSyncStandbysAsync(members.Length - 1));
     }
 
     public async ValueTask DisposeAsync()
