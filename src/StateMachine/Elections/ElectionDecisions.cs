@@ -61,7 +61,17 @@ internal static class ElectionDecisions
             return Withdraw("the member has fetched more WAL from the archive", "entering the leader election again with the WAL from the archive");
         return WhyOutdated(view, stand) is { } change
             ? Withdraw(change)
-            : Decision.Wait(NodeRule.ElectionStood, $"this member is a candidate with WAL up to {stand.EndOfWal}; waiting for the result of the leader election");
+            : Decision.Wait(NodeRule.ElectionStood, DescribeCandidacy(view.State, vacancy, stand));
+    }
+
+    /// <summary>A refusal appears only after a round without a winner. Until then, more answers may lift it.</summary>
+    private static string DescribeCandidacy(ClusterState state, Vacancy vacancy, Stand stand)
+    {
+        string candidacy = $"this member is a candidate with WAL up to {stand.EndOfWal}";
+        if (vacancy.LastFruitlessIndex == 0 || ElectionRules.Judge(state, vacancy) is not { Winner: null } result)
+            return $"{candidacy}; waiting for the result of the leader election";
+        CandidateVerdict own = result.Verdicts.First(verdict => verdict.Node == stand.Node);
+        return $"{candidacy}, but is not eligible: {own.Reason}";
     }
 
     private static string? WhyOutdated(NodeView view, Stand stand)

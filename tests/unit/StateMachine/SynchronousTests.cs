@@ -143,6 +143,26 @@ public sealed class SynchronousTests
         Assert.Equal("election.decline", NodeDecisions.Decide(Asked(single).WithTraits(new() { FailoverPriority = 0 })).Rule);
     }
 
+    [Theory]
+    [InlineData("election.not-synchronous", 0)]
+    [InlineData("election.no-quorum", 1, "b", "c")]
+    public void Refused_candidate_shows_its_verdict_after_an_election_without_a_winner(
+        string rule, int quorum, params string[] standbys)
+    {
+        TestCluster cluster = With(quorum, standbys);
+        cluster.Expire();
+        cluster.Accept(StandOf(Asked(cluster)));
+        CandidateVerdict verdict = Assert.Single(ElectionRules.Judge(cluster.State, cluster.Vacancy).Verdicts);
+        Assert.Equal(rule, verdict.Rule.Id);
+        // Missing answers are normal until the election closes.
+        Assert.DoesNotContain(verdict.Reason, NodeDecisions.Decide(Asked(cluster)).Reason, StringComparison.Ordinal);
+
+        cluster.Close();
+
+        Assert.Equal("election.stood", NodeDecisions.Decide(Asked(cluster)).Rule);
+        Assert.Contains(verdict.Reason, NodeDecisions.Decide(Asked(cluster)).Reason, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void In_pause_the_others_confirm_what_a_named_candidate_has()
     {
