@@ -15,12 +15,11 @@ internal sealed class RewindLinks(string dataDir)
 
     private readonly string wal = Path.Combine(dataDir, "pg_wal"), links = Path.Combine(dataDir, "pg_wal", Name);
 
-    /// <summary>Links segments, so that pg_rewind cannot delete their content.</summary>
+    /// <summary>Links segments, so that pg_rewind cannot delete their content. Existing links stay.</summary>
     internal void Protect(string[] names)
     {
-        Release();
         if (names.Length > 0) Directory.CreateDirectory(links);
-        foreach (string name in names)
+        foreach (string name in names.Where(name => !File.Exists(Path.Combine(links, name))))
         {
             if (Libc.Link(Path.Combine(wal, name), Path.Combine(links, name)) != 0)
                 throw new IOException($"cannot link {name}: {Libc.Describe(Libc.LastError)}");

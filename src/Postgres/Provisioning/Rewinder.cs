@@ -124,7 +124,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         }
         if (Obstacle(control) is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
         // With an archive, recovery fetches these segments one by one, which needs less space.
-        string[] kept = again || HasRestoreCommand(settings)
+        string[] kept = HasRestoreCommand(settings)
             ? []
             : new CommonWal(settings.DataDir).Find(control, source.History, cancellation);
         (string? refusal, long growth, bool hasSocket) = source.MissingPrivileges is { } grant
@@ -135,7 +135,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         if (refusal is not null) return Fail($"pg_rewind was not started: {refusal}");
         LogRewinding(settings.DataDir, why);
         if (!again && await PrepareAsync(leader, source.History, control, growth, cancellation) is { } failure) return Fail(failure);
-        if (!again) ProtectCommonWal(kept);
+        ProtectCommonWal(kept, again);
         return await RewindAsync(leader, control, why, mark, cancellation);
     }
 
@@ -216,10 +216,12 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     }
 
     /// <summary>A failure does not stop the rewind, because the leader may still have that WAL.</summary>
-    private void ProtectCommonWal(string[] segments)
+    private void ProtectCommonWal(string[] segments, bool isRepeated)
     {
         try
         {
+            // The links of an interrupted run may hold the only copy of a segment.
+            if (!isRepeated) links.Release();
             links.Protect(segments);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

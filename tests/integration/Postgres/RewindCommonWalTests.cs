@@ -12,17 +12,8 @@ public sealed class RewindCommonWalTests
     [Fact]
     public async Task Rewound_server_keeps_the_wal_of_a_spread_checkpoint_and_of_a_long_record()
     {
-        await using DivergedPair pair = await DivergedPair.StartAsync(static async target =>
-        {
-            await target.SqlAsync("SELECT 1 FROM pg_create_physical_replication_slot('keeps_all', true)");
-            await SpreadCheckpointAsync(target);
-            await target.SqlAsync("SELECT pg_logical_emit_message(true, 'long', repeat('x', 2 * setting::int))::text "
-                + "FROM pg_settings WHERE name = 'wal_segment_size'");
-        });
-        string first = (string)(await pair.Target.SqlAsync("SELECT redo_wal_file FROM pg_control_checkpoint()"))!;
-        await pair.Target.StopAsync();
-        // Later checkpoints of the leader would remove these segments.
-        Array.ForEach(Directory.GetFiles(pair.InLeader("pg_wal"), "00000001*"), File.Delete);
+        await using DivergedPair pair = await DivergedPair.StartAsync(WriteCommonWalAsync);
+        string first = await StopWithOnlyCopyAsync(pair);
         string[] directories = Directory.GetDirectories(pair.InTarget("pg_wal"));
 
         // A failed attempt must not leave links that retain the WAL.
@@ -34,6 +25,44 @@ public sealed class RewindCommonWalTests
         IEnumerable<string> segments = Directory.GetFiles(pair.InTarget("pg_wal"), "00000001????????????????");
         Assert.Equal(first, Path.GetFileName(segments.Min(StringComparer.Ordinal)));
         await pair.AssertFollowsAsync();
+    }
+
+    [Fact]
+    public async Task Repeated_rewind_makes_missing_links_again()
+    {
+        await using DivergedPair pair = await DivergedPair.StartAsync(WriteCommonWalAsync);
+        string first = await StopWithOnlyCopyAsync(pair);
+        RewindResult interrupted = await pair.RewindWithAsync(": > base/1/pg_filenode.map; exit 1");
+        Assert.True(Assert.IsType<RewindResult.Failed>(interrupted).DirectoryIsHalfDone);
+        // A power cut can lose a link, because links are not flushed.
+        File.Delete(pair.InTarget($"pg_wal/{RewindLinks.Name}/{first}"));
+
+        Assert.IsType<RewindResult.Done>(await pair.RewindAsync());
+
+        Assert.True(File.Exists(pair.InTarget($"pg_wal/{first}")));
+        await pair.AssertFollowsAsync();
+    }
+
+    [Fact]
+    public async Task Kept_wal_does_not_count_as_space_that_the_rewind_frees()
+    {
+        await using DivergedPair pair = await DivergedPair.StartAsync(WriteCommonWalAsync);
+        string first = await StopWithOnlyCopyAsync(pair);
+        // The leader's file fits only if the segment is deleted. Both files are sparse.
+        long size = new DriveInfo(pair.Target.Root).TotalSize + (1L << 30);
+        foreach (string path in (string[])[pair.InLeader("huge"), pair.InTarget($"pg_wal/{first}")])
+        {
+            await using FileStream sparse = File.OpenWrite(path);
+            sparse.SetLength(size);
+        }
+
+        Assert.Null(await ObstacleAsync());
+        Assert.Contains("MB free", await ObstacleAsync(first), StringComparison.Ordinal);
+        new RewindLinks(pair.Target.Settings.DataDir).Protect([first]);
+        Assert.Contains("MB free", await ObstacleAsync(first), StringComparison.Ordinal);
+
+        async Task<string?> ObstacleAsync(params string[] kept) => (await RewindChecks.RunAsync(
+            pair.Leader.Settings.ConnectAddress, pair.Target.Settings, kept, null, static _ => { }, default)).Obstacle;
     }
 
     [Fact]
@@ -51,6 +80,24 @@ public sealed class RewindCommonWalTests
         DataDirectory.Wipe(pair.Target.Settings, stopped, Permits.Remove);
 
         Assert.Empty(Directory.GetFileSystemEntries(wal));
+    }
+
+    private static async Task WriteCommonWalAsync(TestInstance target)
+    {
+        await target.SqlAsync("SELECT 1 FROM pg_create_physical_replication_slot('keeps_all', true)");
+        await SpreadCheckpointAsync(target);
+        await target.SqlAsync("SELECT pg_logical_emit_message(true, 'long', repeat('x', 2 * setting::int))::text "
+            + "FROM pg_settings WHERE name = 'wal_segment_size'");
+    }
+
+    /// <summary>Stops the target with the only copy of the common WAL, and returns the first needed segment.</summary>
+    private static async Task<string> StopWithOnlyCopyAsync(DivergedPair pair)
+    {
+        string first = (string)(await pair.Target.SqlAsync("SELECT redo_wal_file FROM pg_control_checkpoint()"))!;
+        await pair.Target.StopAsync();
+        // Later checkpoints of the leader would remove these segments.
+        Array.ForEach(Directory.GetFiles(pair.InLeader("pg_wal"), "00000001*"), File.Delete);
+        return first;
     }
 
     /// <summary>Writes a checkpoint whose record is in a later segment than its redo position.</summary>
