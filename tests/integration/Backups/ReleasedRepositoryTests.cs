@@ -7,6 +7,11 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.Backups;
 
 /// <summary>The backup repositories of released versions. Those in tests/releases are of PostgreSQL 15.</summary>
+/// <remarks>
+/// These tests run alone. The latest release runs as managed code, and can miss its own timeouts beside other clusters.
+/// </remarks>
+[CollectionDefinition(nameof(ReleasedRepositoryTests), DisableParallelization = true)]
+[Collection(nameof(ReleasedRepositoryTests))]
 public sealed class ReleasedRepositoryTests
 {
     public static TheoryData<string> Archives =>
