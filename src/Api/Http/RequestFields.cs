@@ -7,7 +7,7 @@ using Patroni.Raft.Api.Contracts;
 
 namespace Patroni.Raft.Api.Http;
 
-/// <summary>Reads a request record whose keys are texts and booleans. Required keys are texts.</summary>
+/// <summary>Reads a request record whose keys are texts, booleans and integers. Required keys are texts.</summary>
 internal static class RequestFields
 {
     /// <summary>Reads the body, or responds with 400 and returns null.</summary>
@@ -20,20 +20,17 @@ internal static class RequestFields
             await Reply.Text(context, 400, refusal);
             return null;
         }
-        // Released versions treat an optional key of another type as absent.
+        // Released versions treat an optional text or boolean of another type as absent.
         var usable = new JsonObject();
         foreach (JsonPropertyInfo key in type.Properties)
         {
             if (!json.Root.TryGetProperty(key.Name, out JsonElement field)) continue;
-            bool fits = key.PropertyType == typeof(string)
-                ? field.ValueKind == JsonValueKind.String
-                : field.ValueKind is JsonValueKind.True or JsonValueKind.False;
-            if (fits) usable[key.Name] = JsonValue.Create(field);
+            if (Fits(key, field)) usable[key.Name] = JsonValue.Create(field);
         }
         return usable.Deserialize(type);
     }
 
-    /// <summary>Reads a body that also has numbers or lists. Any mismatch is answered with 400.</summary>
+    /// <summary>Reads a body that also has other types. Any mismatch is answered with 400.</summary>
     public static async Task<T?> ReadTypedAsync<T>(HttpContext context) where T : class, IApiRequest
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
@@ -45,6 +42,12 @@ internal static class RequestFields
 
     private static bool IsRequired(JsonPropertyInfo key) => key.AssociatedParameter is { HasDefaultValue: false };
 
+    private static bool Fits(JsonPropertyInfo key, JsonElement field) =>
+        key.PropertyType == typeof(string) ? field.ValueKind == JsonValueKind.String
+        : key.PropertyType == typeof(bool?) ? field.ValueKind is JsonValueKind.True or JsonValueKind.False
+        : key.PropertyType == typeof(int?) ? field.ValueKind == JsonValueKind.Number && field.TryGetInt32(out _)
+        : throw new NotSupportedException($"The key {key.Name} needs {nameof(ReadTypedAsync)}.");
+
     private static string? Problem(JsonElement body, JsonTypeInfo type)
     {
         foreach (string name in type.Properties.Where(IsRequired).Select(static key => key.Name))
@@ -52,6 +55,11 @@ internal static class RequestFields
             if (!body.TryGetProperty(name, out JsonElement field)) return $"{name} is missing.";
             if (field.ValueKind != JsonValueKind.String) return $"{name} must be text, not {RequestBody.Describe(field)}.";
             if (field.ValueEquals("")) return $"{name} is empty.";
+        }
+        foreach (JsonPropertyInfo key in type.Properties.Where(static key => key.PropertyType == typeof(int?)))
+        {
+            if (!body.TryGetProperty(key.Name, out JsonElement field) || field.ValueKind == JsonValueKind.Null) continue;
+            if (!Fits(key, field)) return $"{key.Name} must be a 32-bit integer.";
         }
         if (type.UnmappedMemberHandling != JsonUnmappedMemberHandling.Disallow) return null;
         foreach (JsonProperty field in body.EnumerateObject())

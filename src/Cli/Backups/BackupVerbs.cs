@@ -54,7 +54,10 @@ internal static class BackupVerbs
             if (request.Keep is < 1 or > BackupSettings.LargestRetention)
                 throw new CliException($"--keep must be between 1 and {BackupSettings.LargestRetention}.", 2);
             if ((await cluster.ReadAsync(cancellation)).Leader is not { } leader || ClusterView.Api(leader) is not { } primary)
-                throw new CliException("The cluster has no primary. Run 'patroni-raft explain'.");
+            {
+                throw new CliException("The cluster has no primary. Run 'patroni-raft explain'. "
+                    + "To delete backups without a primary, see \"The repository is full\" in the manual.");
+            }
             if ((request.Keep is not null || request.ReleaseClean == true) && !parsed.GetValue(force)
                 && !terminal.Confirm("Recovery to the times of the deleted backups will be impossible. Delete them?"))
                 throw new CliException("Aborting; nothing has changed.");

@@ -36,6 +36,12 @@ public sealed class RepositoryMountTests
             await Shell.MustAsync("env", [.. mounts.Prefix, "rm", $"{repository}/filler"]);
             Assert.Contains("succeeded", $"{await cluster.CommandAsync("backup", "verify")}");
 
+            // The manual's remedy must work without a free byte.
+            Assert.Contains("succeeded", $"{await cluster.CommandAsync("backup", "now", "--full")}");
+            await Shell.RunAsync("env", [.. mounts.Prefix, "cp", "/dev/zero", $"{repository}/filler"]);
+            Assert.Contains("Deleted", $"{await cluster.CommandAsync("backup", "expire", "--keep", "1", "--force")}");
+            await Shell.MustAsync("env", [.. mounts.Prefix, "rm", $"{repository}/filler"]);
+
             // The next full backup does not fit. A table would fill the repository with its WAL first.
             TestNode primary = await cluster.PrimaryAsync();
             await File.WriteAllBytesAsync(Path.Combine(primary.DataDirectory, "large"), RandomNumberGenerator.GetBytes(64 << 20));

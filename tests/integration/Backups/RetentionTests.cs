@@ -34,8 +34,12 @@ public sealed class RetentionTests
         Assert.Equal([true, true, true], backups.Select(Directory.Exists));
         await AgeAsync(backups[1], days: 8);
         await cluster.SetAsync(a, "backup.retention=1");
+        await cluster.BackupAsync(a, "expire", "--keep", "3", "--force");
+        Assert.Equal([true, true, true], backups.Select(Directory.Exists));
         await cluster.BackupAsync(a, "expire");
         Assert.Equal([false, true, true], backups.Select(Directory.Exists));
+        await cluster.BackupAsync(a, "expire", "--keep", "1", "--force");
+        Assert.Equal([false, false, true], backups.Select(Directory.Exists));
     });
 
     private static Task AgeAsync(string backup, int days) => BackupCatalog.EditAsync(backup, line =>

@@ -128,6 +128,21 @@ public sealed class OperationEndpointTests
     }
 
     [Theory]
+    [InlineData("1", 200)]
+    [InlineData("null", 200)]
+    [InlineData("0", 400)]
+    [InlineData("1.5", 400)]
+    [InlineData("99999999999", 400)]
+    [InlineData("\"5\"", 400)]
+    [InlineData("true", 400)]
+    public async Task Expiry_refuses_an_unusable_number_of_backups(string keep, int expected)
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        (int status, _) = await api.SendAsync("POST", "/raft/repository", $$"""{"step":"expire","keep":{{keep}}}""");
+        Assert.Equal(expected, status);
+    }
+
+    [Theory]
     [InlineData("/raft/members", """{"name":"x"}""", "address is missing.")]
     [InlineData("/raft/members", """{"address":5}""", "address must be text, not a number.")]
     [InlineData("/raft/members", """{"address":"h:1","voter":true}""", "Unknown field 'voter'.")]
