@@ -53,10 +53,15 @@ public static class Takeover
         // Under load, the age of a report alone can look like lag.
         if (now.Best(ObstacleKind.Lag) is not null) return null;
         TakeoverAssessment ever = Assess(state, TakeoverPurpose.InPrinciple);
-        return ever.Best() is null
+        return ever.Best() is null && !ever.Verdicts.Any(MayOnlyHaveStopped)
             ? new(NoEligibleMemberCode, $"no member can take over ({ever.Refusals}); remove one of these causes, or add a member")
             : new(NoCandidateCode, $"no member can take over now ({now.Refusals}); 'patroni-raft list' shows what the replicas are doing");
     }
+
+    /// <summary>A synchronous standby reports <c>nosync</c> while it stops, so its last report has that tag.</summary>
+    private static bool MayOnlyHaveStopped(TakeoverVerdict verdict) =>
+        verdict.Obstacles is [{ Code: TakeoverChecks.NoSyncCode }] && !MemberTags.Of(verdict.Member.Report).NoStream
+        && verdict.Member is not { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
 
     /// <summary>The bytes of WAL that a member has received and not yet replayed.</summary>
     public static long ReplayLag(MemberReport report) => report.ReplayLsn.IsValid ? Lsn.Lag(report.ReplayLsn, report.ReachedLsn) : 0;

@@ -8,6 +8,8 @@ namespace Patroni.Raft.StateMachine.Members;
 /// <summary>The checks that judge one member by its last report.</summary>
 internal static class TakeoverChecks
 {
+    internal const string NoSyncCode = "member.nosync";
+
     private const TakeoverPurpose Requested = TakeoverPurpose.ManualFailover | TakeoverPurpose.Switchover;
     private const TakeoverPurpose Now = Requested | TakeoverPurpose.AutomaticFailover, Always = Now | TakeoverPurpose.InPrinciple;
 
@@ -23,7 +25,7 @@ internal static class TakeoverChecks
         new("member.logins-fail", Now, static (state, member) =>
             state.Leadership is Led && RehearsalRules.LoginsFail(member.Report) ? "all new logins to its PostgreSQL fail" : null),
         new("member.rejects-standbys", TakeoverPurpose.Switchover, RehearsalRules.WhyCommitsWouldBlock),
-        new("member.nosync", TakeoverPurpose.InPrinciple, IsNeverSynchronous),
+        new(NoSyncCode, TakeoverPurpose.InPrinciple, IsNeverSynchronous),
         new("member.not-streaming", TakeoverPurpose.Switchover, IsNotStreaming, ObstacleKind.Reconnection),
         new("member.timeline", Requested, IsOnOtherTimeline, ObstacleKind.Reconnection),
         new("member.no-position", TakeoverPurpose.AutomaticFailover,

@@ -56,6 +56,22 @@ public sealed class TakeoverTests
     }
 
     [Theory]
+    [InlineData("""{"nosync": true}""", Takeover.NoCandidateCode)]
+    [InlineData("""{"nosync": true, "nostream": true}""", Takeover.NoEligibleMemberCode)]
+    [InlineData("""{"nosync": true, "nofailover": true}""", Takeover.NoEligibleMemberCode)]
+    public void Nosync_in_the_last_report_of_a_stopped_standby_is_no_lasting_obstacle(string tags, string code)
+    {
+        cluster.Accept(new PatchConfig("""{"synchronous_mode": true}""", 0));
+        cluster.Accept(cluster.Sync(0));
+        foreach (string name in (string[])["b", "c"])
+        {
+            Report(name, tags: tags);
+            cluster.Silence(name);
+        }
+        Assert.Equal(code, Takeover.Problem(cluster.State)?.Code);
+    }
+
+    [Theory]
     [InlineData(3, "b")]
     [InlineData(4, "c")]
     public void Among_equal_candidates_the_one_without_a_replay_backlog_wins(ulong backlogMb, string winner)
