@@ -120,6 +120,15 @@ public static class NextSteps
                 is { } reached && end.IsBefore(reached))
             .Select(static member => member.Name)];
         return (missing > 0 ? $"at least {missing} bytes of WAL are lost" : $"commits that {stand.Node} has not received are lost")
-            + (ahead.Length > 0 ? $", including the newer WAL on {EventSentences.Names(ahead)}" : "");
+            + (ahead.Length > 0 ? $", including the newer WAL on {EventSentences.Names(ahead)}" : "")
+            + (missing > 0 && state.Vacancy is { RequiredLsn.IsValid: false } vacancy && AbsentLeader(vacancy) is { } old
+                ? $", and any commits that {old} made after its last report"
+                : "");
     }
+
+    /// <summary>The former leader, if it has not answered in the election.</summary>
+    internal static NodeName? AbsentLeader(Vacancy vacancy) =>
+        vacancy.FormerHolder is { } former && !vacancy.Stands.ContainsKey(former) && !vacancy.Declines.ContainsKey(former)
+            ? former
+            : null;
 }

@@ -201,7 +201,8 @@ public static class Situations
                 : starting is not null ? $"no candidate is eligible yet. {starting.Name} is starting and may have the newest data, so wait for it if you can"
                 : state.Members.Values.Any(static member => member is { Presence: MemberPresence.Alive, Report.DiskTrouble.Length: > 0 })
                     ? "no candidate is eligible, and the election stays open. Solve the disk problems that 'patroni-raft list' shows"
-                : "no candidate is eligible, and the election stays open. If possible, start the member with the newest data");
+                : "no candidate is eligible, and the election stays open. If possible, start the member with the newest data"
+                    + (NextSteps.AbsentLeader(vacancy) is { } old && state.Members.ContainsKey(old) ? $", probably {old}" : ""));
             return (SituationKind.NobodyEligible, headline);
         }
         return (SituationKind.ElectionOpen, headline);
