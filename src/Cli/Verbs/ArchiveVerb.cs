@@ -31,6 +31,7 @@ internal static class ArchiveVerb
                 terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and version 0.4.0 on all members."
                     : !hasGaps ? "No gap is recorded."
                     : "A recovery from an older backup may end at the gap. 'patroni-raft list' shows the errors of archive_command.\n"
+                        + "If the archive is unavailable, repair it. The members then archive the files that they have.\n"
                         + "If the archive has an incomplete copy of a file, remove that copy. If only a stopped member has the files, start it.\n"
                         + "If the files are lost, take a new base backup. If the archive has them complete, use --dismiss-gaps.");
                 return hasGaps ? 1 : 0;
@@ -51,7 +52,8 @@ internal static class ArchiveVerb
             throw new CliException("Aborting");
         ApiAnswer answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/archive/unarchived", null, cancellation);
         terminal.Output.WriteLine(answer.IsSuccess ? answer.Body : throw answer.Unexpected());
-        terminal.Output.WriteLine("New WAL is retained again. Repair the archive, and then take a new base backup.");
+        terminal.Output.WriteLine("New WAL fills the disk again until you repair the archive. Then take a new base backup.");
+        terminal.Output.WriteLine("A replica that lacks the discarded WAL must be re-cloned. Run 'patroni-raft list'.");
         return 0;
     }
 

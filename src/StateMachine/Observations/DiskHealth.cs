@@ -143,8 +143,10 @@ public sealed record DiskHealth
     {
         DiskHealth failed = this with { Failures = Failures + 1, Successes = 0 };
         if (failed.Failures < FailuresToTrouble) return failed;
+        // The text stays until the disk is healthy again.
+        string space = $"the free space fell below {neededBytes >> 20} MiB, and must reach {2 * neededBytes >> 20} MiB";
         return isFull
-            ? failed with { State = DiskState.Full, Reason = $"the disk of the {Name} is full: less than {neededBytes / (1024 * 1024)} MiB is free" }
+            ? failed with { State = DiskState.Full, Reason = $"the disk of the {Name} is full: {space}" }
             : failed with { State = DiskState.Failing, Reason = $"the disk of the {Name} is failing: {error}" };
     }
 }

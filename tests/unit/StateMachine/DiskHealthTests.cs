@@ -40,7 +40,7 @@ public sealed class DiskHealthTests
     {
         DiskHealth disk = Probes(Fresh, DiskHealth.FailuresToTrouble, free: DiskHealth.DataBytes - 1);
         Assert.Equal(DiskState.Full, disk.State);
-        Assert.Equal("the disk of the data directory is full: less than 16 MiB is free", disk.Reason);
+        Assert.Equal("the disk of the data directory is full: the free space fell below 16 MiB, and must reach 32 MiB", disk.Reason);
         Assert.Equal(DiskState.Healthy, Probes(Fresh, 10, free: DiskHealth.DataBytes).State);
     }
 
