@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -10,7 +11,7 @@ namespace Patroni.Raft.StateMachine.Archiving;
 /// <summary>
 /// Decides which member archives the WAL that a former primary has left. With <c>archive_mode = on</c>, PostgreSQL takes
 /// all WAL that it received as a standby for archived. A file has one owner at a time: the member that wrote it, then
-/// the new primary, and then any member that has it.
+/// the new primary, and then any member that has it. Without a primary, a member with a full disk adopts the files.
 /// </summary>
 public static class BacklogRules
 {
@@ -57,17 +58,18 @@ public static class BacklogRules
         WalSet discarded = archive.Discarded();
         WalSet inherited = primary?.Timeline == archive.Timeline ? archive.Where(wal => wal.Files.Timeline < archive.Timeline) - discarded : default;
         WalSet left = archive.Where(wal => wal.Owner is { } owner && owner != view.Self);
-        // Without a primary no file changes its owner, so the member that wrote a file takes it.
-        WalSet unowned = archive.Where(wal => wal.Owner is null && !(isFull && state.Vacancy is not null && wal.Files.Timeline == own));
+        WalSet unowned = archive.Where(static wal => wal.Owner is null);
+        WalSet adopted = Adopts(view) ? archive.Where(wal => wal.Owner == view.Self && wal.Files.Timeline != own) : default;
         return order with
         {
             IsTracked = true,
             Unconfirmed = order.Writing is { } writing ? Unconfirmed(archive, writing) : default,
-            Keep = view.Server is StandbyServer standby && view.Report.ReplicationState == "streaming"
+            Keep = Adopts(view) ? StoredOrphans(view, archive)
+                : view.Server is StandbyServer standby && view.Report.ReplicationState == "streaming"
                 ? Replayed(archive.Gaps() - discarded, SegmentRange.SegmentOf(standby.ReplayLsn, segmentBytes))
                 : inherited,
             Leave = left + (unowned - view.Observed.Archive.Refused),
-            Verify = inherited + archive.Gaps() - left,
+            Verify = inherited + adopted + archive.Gaps() - left,
             Drop = new WalSet(archive.Settled) + discarded,
             Discard = discarded,
         };
@@ -76,7 +78,9 @@ public static class BacklogRules
     /// <summary>The change of the cluster's record that is due, or null.</summary>
     public static SetArchiveState? Update(NodeView view)
     {
-        if (!view.StateIsCurrent || view.State is not { FeatureLevel: >= FeatureLevels.ArchiveLevel, Leadership: Led }) return null;
+        if (!view.StateIsCurrent || view.State.FeatureLevel < FeatureLevels.ArchiveLevel) return null;
+        // An election comes first, unless it may be waiting for the space that archived files take.
+        if (view.State.Leadership is not Led && (view.State.Vacancy is null || !HasFullMember(view.State))) return null;
         ArchiveState? known = view.State.Archive, next = Next(view);
         bool isSame = known is null || next is null ? ReferenceEquals(known, next)
             : known.SystemIdentifier == next.SystemIdentifier && known.Unarchived.SequenceEqual(next.Unarchived);
@@ -150,7 +154,11 @@ public static class BacklogRules
         if (RecordedPrimary(view) is not { } primary)
         {
             if (isCurrent) archive = archive?.Settle(archived);
-            return archive is null || view.State.Leader == view.Self ? archive : AsReplica(view, archive);
+            if (archive is null || view.State.Leader == view.Self) return archive;
+            if (view.State.Leadership is Led) return AsReplica(view, archive);
+            return isCurrent && Adopts(view)
+                ? archive.Change(Orphaned(view.State, archive) & own.Held, wal => wal with { Owner = view.Self })
+                : archive;
         }
         if (!view.Observed.Postgres.ArchivesAlone) return null;
         if (!isCurrent) return archive;
@@ -193,8 +201,7 @@ public static class BacklogRules
     {
         ArchiveObservation own = view.Observed.Archive;
         if (own.Backup is { } backup) archive = archive.Settle(Abandoned(view.State, archive).Before(backup.Timeline, backup.First));
-        WalSet orphaned = archive.Where(wal => wal.Owner is not { } owner || !CanArchive(view.State, owner)) - archive.Discarded();
-        archive = archive.Change(orphaned, wal => wal with { Owner = view.Self });
+        archive = archive.Change(Orphaned(view.State, archive), wal => wal with { Owner = view.Self });
         // While the archive takes no file at all, a refusal says nothing about a single file.
         WalSet failed = own.Missing + (view.Observed.Postgres.ArchivingFails ? own.Refused & archive.Gaps() : own.Refused);
         return archive.Change(archive.Where(wal => wal.Owner == view.Self) & failed, static wal => wal with { Owner = null, IsGap = true });
@@ -202,7 +209,7 @@ public static class BacklogRules
 
     /// <summary>The gaps that a base backup ends. When an outage of the archive is over, the backup can finish before the backlogs do.</summary>
     private static WalSet Abandoned(ClusterState state, ArchiveState archive) =>
-        state.Members.Values.Any(static member => member is { Presence: MemberPresence.Alive, Report.DiskTrouble.Length: > 0 } && IsLowOnSpace(member))
+        HasFullMember(state)
             ? archive.Discarded()
             : archive.Where(wal => wal.IsGap && (wal.Owner is null || wal.Owner == state.Leader));
 
@@ -218,6 +225,25 @@ public static class BacklogRules
             : archive;
     }
 
+    /// <summary>The files that no member is going to archive.</summary>
+    private static WalSet Orphaned(ClusterState state, ArchiveState archive) =>
+        archive.Where(wal => !wal.IsDiscarded && (wal.Owner is not { } owner || !CanArchive(state, owner)));
+
+    /// <summary>Whether this member takes over orphaned files. It cannot be elected before it has freed its disk.</summary>
+    private static bool Adopts(NodeView view) =>
+        view is { State.Vacancy: not null, Memory.Disks.Data.State: DiskState.Full } && CanArchive(view.State, view.Self);
+
+    /// <summary>
+    /// The complete orphaned segments in <c>pg_wal</c>. A record from before the last promotion still lists the
+    /// segment with the fork, of which a standby has only a part. An unrecorded promotion can have written other WAL
+    /// under the same names.
+    /// </summary>
+    private static WalSet StoredOrphans(NodeView view, ArchiveState archive) =>
+        archive.Timeline == view.State.LatestPromotion?.Timeline && view.Observed.Directory.StoredWal is { } stored
+        && WalOrigin.IsOfKnownOrigin(view.State, view.Observed.Directory.FollowMark, view.Data, view.Server)
+            ? Orphaned(view.State, archive) & stored.Finished
+            : default;
+
     private static WalSet Unconfirmed(ArchiveState archive, SegmentRange writing)
     {
         var complete = new WalSet(new SegmentRange(writing.Timeline, 1, writing.First));
@@ -232,6 +258,9 @@ public static class BacklogRules
     private static bool CanArchive(ClusterState state, NodeName node) =>
         state.Members.GetValueOrDefault(node) is { Presence: MemberPresence.Alive } member
         && (member.Report.DiskTrouble.Length == 0 || (state.FeatureLevel >= FeatureLevels.FullDiskLevel && IsLowOnSpace(member)));
+
+    private static bool HasFullMember(ClusterState state) => state.Members.Values.Any(static member =>
+        member is { Presence: MemberPresence.Alive, Report.DiskTrouble.Length: > 0 } && IsLowOnSpace(member));
 
     /// <summary>Tells a full disk, which archiving frees, from one that fails or hangs.</summary>
     private static bool IsLowOnSpace(Member member) => member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.DiskLow);

@@ -194,8 +194,50 @@ public sealed class BacklogRulesTests
         Assert.True(Archive.Gaps().IsEmpty);
     }
 
-    private void ReportDiskTrouble(string code) => cluster.Accept(new TouchMember(A,
-        cluster.State.Members[A].Report with { DiskTrouble = "trouble", Problems = ProblemList.Of(new MemberProblem(code, "trouble")) }));
+    [Fact]
+    public void Without_a_primary_archived_files_are_recorded_for_a_full_member()
+    {
+        cluster.Expire();
+        Assert.Null(BacklogRules.Update(Replica(A, new() { Archived = Left })));
+        ReportDiskTrouble(ProblemCodes.DiskLow, B);
+        Settle(() => Full(B, new() { Held = Left }));
+        Settle(() => Replica(A, new() { Held = Left }));
+        Assert.Equal(Left, OwnedBy(A));
+
+        Settle(() => Replica(A, new() { Archived = Left }));
+
+        Assert.Equal(Left, BacklogRules.OrderOf(Full(B, new() { Held = Left }))!.Drop & Left);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Without_a_primary_one_full_member_adopts_orphaned_files(bool ownerIsLost)
+    {
+        if (ownerIsLost) cluster.Silence("a");
+        else Settle(() => Replica(A, new() { IsCollected = true }));
+        cluster.Expire();
+        ReportDiskTrouble(ProblemCodes.DiskLow, B);
+        ReportDiskTrouble(ProblemCodes.DiskLow, C);
+        WalSet stored = Files(1, 5, 7);
+        NodeView standby = Full(C, new()).WithStoredWal(new() { Finished = Files(1, 1, 7) });
+        Assert.Equal(stored, BacklogRules.OrderOf(TestCluster.Marked(standby))!.Keep);
+        // WAL of unknown origin must stay out of the archive.
+        Assert.True(BacklogRules.OrderOf(standby.WithFollowMark(null))!.Keep.IsEmpty);
+
+        Settle(() => Full(C, new() { Held = stored }));
+        Settle(() => Full(B, new() { Held = Left }));
+
+        Assert.Equal((stored, Left - stored), (OwnedBy(C), OwnedBy(B)));
+        ArchiveOrder order = BacklogRules.OrderOf(Full(B, new() { Held = Left }))!;
+        Assert.Equal((stored, Left - stored), (order.Leave, order.Verify));
+    }
+
+    private NodeView Full(NodeName node, ArchiveObservation backlog) =>
+        cluster.View(node, new ServerStopped()).Archiving().WithBacklog(backlog).WithSpace(SpaceViews.Disk(0));
+
+    private void ReportDiskTrouble(string code, NodeName? node = null) => cluster.Accept(new TouchMember(node ?? A,
+        cluster.State.Members[node ?? A].Report with { DiskTrouble = "trouble", Problems = ProblemList.Of(new MemberProblem(code, "trouble")) }));
 
     private WalSet OwnedBy(NodeName node) => Archive.Where(wal => wal.Owner == node) & Archive.Backlog();
 
