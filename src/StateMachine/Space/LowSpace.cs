@@ -70,9 +70,13 @@ public sealed record LowSpace(long FreeBytes, long RetainedBytes, string? Slot)
         foreach (ReplicationSlot slot in world.Server is PrimaryServer or StandbyServer ? world.Slots.All : world.Directory.StoredWal?.Slots ?? [])
         {
             if (slot.KeptFrom is not { IsValid: true } from || Lsn.Lag(from, end) <= most.Bytes) continue;
+            Member? owner = world.State.Members.Values.FirstOrDefault(member => SlotNames.Of(member.Name) == slot.Name);
             // The member slots of a standby wait for the archive.
             bool isForArchive = world.Data is PresentData { IsStandby: true } && archive?.RetainedUntil() <= from
-                && world.State.Members.Keys.Any(member => SlotNames.Of(member) == slot.Name);
+                && owner is not null;
+            // A stopped server cannot advance a slot, so the slot's position says nothing about a healthy member.
+            if (!isForArchive && world.Server is ServerStopped && owner is { Presence: MemberPresence.Alive }
+                && (owner.Name == world.State.Leader || owner.Report.ReplicationState == "streaming")) continue;
             most = (Lsn.Lag(from, end), isForArchive ? null : slot.Name);
         }
         return most;

@@ -78,6 +78,14 @@ public sealed class SpaceRulesTests
         Assert.Equal(advises, new LowSpace(0, 1 << 30, slot).Problem(cluster.State).Message.Contains("slots --drop"));
 
     [Fact]
+    public void A_stopped_member_blames_the_slot_of_an_absent_member_but_not_that_of_the_leader()
+    {
+        cluster.Silence("c");
+        Assert.Equal(new(0, 0, null), Low(View(Stored with { Slots = [Slot("a", 100)] })));
+        Assert.Equal("c", Low(View(Stored with { Slots = [Slot("a", 100), Slot("c", 200)] }))!.Slot);
+    }
+
+    [Fact]
     public void A_diverged_member_keeps_the_wal_that_pg_rewind_cannot_fetch()
     {
         cluster.Expire();
