@@ -269,7 +269,8 @@ public sealed partial class ActionExecutor(
         ActionOutcome outcome = Apply(await instance.Configuration.WriteAsync(role, status.MajorVersion, cancellation));
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(instance.Settings.CheckpointLimit);
-        return outcome.Failure is null && status.ReplayPaused
+        // Resuming a replay that has reached its recovery target would promote PostgreSQL there.
+        return outcome.Failure is null && status is { ReplayPaused: true, RecoveryTarget: "" }
             ? new((await instance.Commands.RunAsync("SELECT pg_catalog.pg_wal_replay_resume()", limit.Token)).Error)
             : outcome;
     }

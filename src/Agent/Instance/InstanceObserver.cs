@@ -45,6 +45,9 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     /// <summary>The WAL that rewinds and re-clones have saved.</summary>
     public DiscardedWalKeeper Discarded { get; } = new(instance);
 
+    /// <summary>Reads the WAL that has not been replayed.</summary>
+    internal WalFileMonitor WalFiles { get; } = new(instance);
+
     /// <summary>Looks again at once.</summary>
     public void Trigger()
     {
@@ -90,6 +93,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             try
             {
                 Observation seen = await recovery.CompleteAsync(await LookAsync(number, cancellation), cancellation);
+                seen = WalFiles.Complete(seen, cancellation);
                 if (seen.Data is not PresentData)
                     seen = seen with { ProgramVersion = (await ServerBinaries.MajorVersionAsync(instance.Settings, cancellation)).Version ?? 0 };
                 directory.KeepMark();
@@ -299,6 +303,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             {
                 LowLimits = status.ReplayPaused ? await ReadLowLimitsAsync(status, cancellation) : "",
                 AppliesLate = status.AppliesLate,
+                RecoveryTarget = status.RecoveryTarget,
                 Refused = Refused(status),
                 NextRecordEnd = Refused(status) is { } received ? directory.Wal?.EndOfNextRecord(status.ReplayLsn!.Value, received) : null,
                 MissingSegment = WhyNotStreaming(status).MissingSegment,
@@ -309,9 +314,8 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                 Notes = history.IsEmpty ? [] : directory.Notes,
                 Activity = status.Activity,
                 IsShuttingDown = PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Stopping },
-                Standbys = [.. status.Replication.Select(
-                    static row => new ConnectedStandby(row.ApplicationName, row.State == "streaming", row.WriteLsn ?? default, row.FlushLsn ?? default,
-                        row.ReplayLsn ?? default) { SentLsn = row.SentLsn ?? default })],
+                Standbys =
+                    [.. status.Replication.Where(static row => row.State is not ("startup" or "backup")).Select(StandbyOf)],
             };
         // The archiver must have its mark before a fence, which has no time to find it.
         if (status.Archiver is not null && archiver?.IsAlive != true) archiver = Archiver.Find(instance.Controller.Current, instance.Settings.DataDir);
@@ -324,6 +328,15 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             Beginning = server is StandbyServer standby ? BeginningOf(standby) : null,
         };
     }
+
+    private static ConnectedStandby StandbyOf(ReplicationClient row) =>
+        new(row.ApplicationName, row.State == "streaming", row.WriteLsn ?? default, row.FlushLsn ?? default,
+            row.ReplayLsn ?? default)
+        {
+            SentLsn = row.SentLsn ?? default,
+            Id = row.Id,
+            Client = row.ClientAddress is { } address ? $"{address} port {row.ClientPort}" : "a Unix-domain socket",
+        };
 
     /// <summary>Read once, as soon as there is enough of it: whoever sends next writes over the file from its beginning on.</summary>
     private TimelineBeginning? BeginningOf(StandbyServer standby)

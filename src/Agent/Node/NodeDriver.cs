@@ -65,7 +65,7 @@ internal sealed partial class NodeDriver(
         status.Tell(decision, view, State.Lease.Keeper.IsInDoubt);
         if (parts.Instance.Group.Length == 0 && voter.Raft.ClusterId != Guid.Empty) parts.Instance.Group = voter.Raft.ClusterId.ToString();
         Carry(output, view);
-        parts.Looks.IsSteady = ObservationPace.IsSteady(decision, view, now - status.RuleSinceMs) && !State.Sync.Progress.IsMoving;
+        parts.Looks.IsSteady = ObservationPace.IsSteady(decision, view, now - status.RuleSinceMs) && !State.Sync.IsChanging;
         parts.Remote.WatchSender(view, seen);
         parts.Looks.AwaitLastWal(view.State, seen);
         status.Publish(output, State, seen, look.ServerVersion);
@@ -155,6 +155,9 @@ internal sealed partial class NodeDriver(
                 break;
             case RequestCheckpoint:
                 parts.Checkpoints.Ask(view.State);
+                break;
+            case ReadWal:
+                if (parts.Looks.Observer.WalFiles.Request()) parts.Looks.Trigger();
                 break;
             case PrepareStop order:
                 parts.Stops.Begin(order);
@@ -258,6 +261,9 @@ internal sealed partial class NodeDriver(
                 break;
             case ProbeLeader probe:
                 parts.Ports.Watch(probe.Target, view.State);
+                break;
+            case AdvanceWal:
+                parts.WalWriter.Advance(view.NowMs);
                 break;
             case LookAgain:
                 parts.Looks.Trigger();

@@ -26,6 +26,9 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private const int ShownRestoreMs = 2_000;
     private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows "
         + "until you fix the command: see the PostgreSQL log";
+    private const string PartialNote =
+        "restore_command can deliver a partial WAL file, which would replace WAL that this standby "
+        + "has confirmed; restore only complete files, without a fallback to .partial and without --partial";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private readonly CollationMonitor collations = new(parts.Instance, parts.Ending);
     private readonly RehearsalMonitor rehearsals =
@@ -227,6 +230,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         new(ProblemCodes.NoCarrier, parts.Addresses.CarrierProblem),
         StartingStandbyMonitor.Refused(seen.TurnedAway, upstream),
         starting.Look(seen, upstream, BootClock.NowMs),
+        status is { RestoresPartialFiles: true } ? new(ProblemCodes.PartialRestore, PartialNote) : null,
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
         new(ProblemCodes.ReinitFailed, parts.Requests.Tracker.CloneProblem(BootClock.NowMs)),

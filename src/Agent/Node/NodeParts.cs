@@ -71,6 +71,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Ports = new(Instance, voter.Self, wake, Ending);
         Remote = new(voter, Instance, Looks, Log);
         Checkpoints = new(Instance, Looks.Trigger, Log, Ending);
+        WalWriter = new(Instance, Looks.Trigger, Ending);
         Callbacks = new(Instance, new(loggers));
         Slots = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { Done = duty => TellSlot(duty.Name, duty.Fate) };
         Feeds = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { KeepsFeeds = true };
@@ -107,6 +108,7 @@ internal sealed class NodeParts : IAsyncDisposable
     public PortMonitor Ports { get; }
     public RemoteLook Remote { get; }
     public CheckpointKeeper Checkpoints { get; }
+    public WalWriter WalWriter { get; }
     public CallbackKeeper Callbacks { get; }
     public SlotMaintenance Slots { get; }
     public SlotMaintenance Feeds { get; }

@@ -80,8 +80,16 @@ internal static class ClusterChecklist
         select new Finding(isChecked ? "health" : "rehearsals", Warning, condition.Text, condition.Members[0].Value)
         { Checked = isChecked ? null : false };
 
+    /// <summary>The problems with which a confirmation does not prove that a failover keeps the commit.</summary>
+    private static readonly string[] RisksToCommits =
+    [
+        ProblemCodes.ForeignConnection, ProblemCodes.UncheckedConnection, ProblemCodes.RecoveryTarget,
+        ProblemCodes.PartialRestore,
+    ];
+
     /// <summary>Judges the leader's <c>pg_stat_replication</c> and <c>synchronous_commit</c>. The status is null if the leader does not answer.</summary>
-    public static Finding OfDataLoss(DynamicConfiguration settings, StatusResponse? leader)
+    public static Finding OfDataLoss(DynamicConfiguration settings, StatusResponse? leader,
+        IEnumerable<Condition> conditions)
     {
         if (settings.SynchronousMode != SynchronousMode.Off && leader?.Role == "standby_leader")
             return new("data-loss", Ok, "a standby cluster accepts no commits; synchronous replication starts with its promotion");
@@ -97,6 +105,8 @@ internal static class ClusterChecklist
             : sync.DegradedSince is not null ? "the synchronous standbys are connected, but stalled or no longer eligible; run 'patroni-raft list'"
             : sync.NotWaiting is [_, ..] exempt
                 ? $"synchronous_commit is off or local for {string.Join("; ", exempt)}, so a failover can lose these commits; set it to on"
+            : conditions.FirstOrDefault(static one => RisksToCommits.Contains(one.Code)) is { } risk
+                ? $"confirmed commits are at risk on {string.Join(", ", risk.Members)}; see the problem {risk.Code} in 'patroni-raft list'"
             : null);
     }
 

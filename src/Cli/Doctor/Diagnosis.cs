@@ -34,7 +34,8 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
             ExplainResponse? explained = await client.Api.TryReadAsync<ExplainResponse>(client.Api.Nodes[0], "/explain?limit=0", cancellation);
             return new(
                 [.. ClusterChecklist.Run(view, members, settings, explained?.Problem, inspected),
-                    ClusterChecklist.OfDataLoss(settings, await client.Cluster.StatusAsync(view.Leader, cancellation)),
+                    ClusterChecklist.OfDataLoss(settings, await client.Cluster.StatusAsync(view.Leader, cancellation),
+                        view.Conditions),
                     await ClusterChecklist.OfPlacementAsync(members, cancellation), .. ClusterChecklist.OfSites(explained),
                     .. ClusterChecklist.OfOtherConditions(view), .. inspected, .. await differences, .. await backups],
                 members);

@@ -17,8 +17,8 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_timeline", "recovery_target_xid",
         "standby_mode", "trigger_file");
 
-    private static readonly string[] Targets = ["recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time",
-        "recovery_target_xid"];
+    internal static readonly string[] Targets =
+        ["recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid"];
 
     private readonly UserFiles files = new(settings);
 

@@ -269,7 +269,8 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
     {
         if (DurableFile.ReadOrNull(path) is not { } text) return false;
         string kept = string.Concat(
-            text.Split('\n').Where(line => line.Length != 0 && !PostgresqlConf.RecoveryParameters.Contains(line.Split('=', ' ')[0]))
+            text.Split('\n').Where(line => line.Length != 0
+                    && !PostgresqlConf.RecoveryParameters.Contains(line.TrimStart().Split('=', ' ', '\t')[0]))
                 .Select(line => line + "\n"));
         return kept.Length != text.Length && DurableFile.WriteIfChanged(path, kept, mode);
     }

@@ -34,6 +34,38 @@ public static class LocalWal
             [.. history.Ancestors.TakeLast(HistoryEntries).Select(static left => new TimelineFork(left.Timeline, left.SwitchPoint))]);
     }
 
+    /// <summary>
+    /// How far recovery can get with the files in <c>pg_wal</c>. The reading begins with the page of the last replayed
+    /// record, because a promotion reads that record again.
+    /// </summary>
+    /// <param name="dataDir">The data directory.</param>
+    /// <param name="control">Its control data.</param>
+    /// <param name="replayed">
+    /// The replay position of a running standby; null to begin where the control file points.
+    /// </param>
+    /// <param name="target">The only timeline that recovery follows; unknown for the latest.</param>
+    /// <param name="cancellation">Ends the reading.</param>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    public static ReadableWal Readable(string dataDir, ControlData control, WalPosition? replayed, TimelineId target,
+        CancellationToken cancellation)
+    {
+        var timelines = new LocalTimelines(dataDir, control);
+        (TimelineId own, Lsn from) = replayed ?? new(timelines.Current, timelines.KnownEnd(timelines.Current));
+        TimelineId newest = target.IsKnown
+            ? target
+            : timelines.From(own).Last(later => later == own || timelines.History(later)?.EndOf(own) is not null);
+        using var reader = new WalReader(Path.Combine(dataDir, "pg_wal"), newest, control.WalSegmentSizeBytes, cancellation)
+        {
+            History = timelines.History(newest),
+        };
+        // After a segment switch, the last page of the old segment is empty.
+        ulong offset = from.Value % (ulong)control.WalSegmentSizeBytes;
+        _ = reader.Read(offset == 0 ? from : new(from.Value - 1)).Count();
+        return reader.End is { } end
+            ? new(end.Timeline, end.Lsn, reader.NextRecordEnd)
+            : new(own, new(from.Value - offset), null);
+    }
+
     /// <summary>The end of the valid records on the timeline of the control file; null when there are none.</summary>
     internal static Lsn? EndOfTimeline(string dataDir, ControlData control, CancellationToken cancellation)
     {

@@ -1,5 +1,6 @@
 using System.Numerics;
 using Microsoft.Win32.SafeHandles;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -18,7 +19,8 @@ internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, lon
 /// </summary>
 internal sealed class WalReader(string walDirectory, TimelineId timeline, int segmentBytes, CancellationToken cancellation) : IDisposable
 {
-    private const int ShortPageHeader = 24, LongPageHeader = 40, RecordHeader = 24, ChecksumOffset = 20;
+    private const int ShortPageHeader = 24, LongPageHeader = 40, RecordHeader = 24, ChecksumOffset = 20,
+        LargestRecord = 1 << 30;
     private const int Continues = 0x01, PageMagicOf18 = 0xD118;
     private const int XlogManager = 0, Switch = 0x40, TransactionManager = 1, Commit = 0x00, CommitPrepared = 0x30;
     private const int ShutdownCheckpoint = 0x00, OnlineCheckpoint = 0x10;
@@ -29,6 +31,26 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     private byte[] page = [];
     private SafeFileHandle? file;
     private ulong position, previous, openSegment = ulong.MaxValue;
+
+    private TimelineId openTimeline;
+    private uint pageTimeline;
+
+    /// <summary>
+    /// The history of the timeline. With it, a segment comes from the newest timeline that has a file for it, as in
+    /// recovery.
+    /// </summary>
+    internal TimelineHistory? History { get; init; }
+
+    /// <summary>
+    /// The end of the last complete record that <see cref="Read"/> has passed, and the timeline of its file.
+    /// </summary>
+    internal WalPosition? End { get; private set; }
+
+    /// <summary>
+    /// Where the record after <see cref="End"/> would end, if the files break off inside it without contradicting its
+    /// header.
+    /// </summary>
+    internal Lsn? NextRecordEnd { get; private set; }
 
     private int Offset => (int)(position % (ulong)page.Length);
     private int PageFlags => BitConverter.ToUInt16(page, 2);
@@ -43,7 +65,7 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     /// <summary>The records that begin at or after a position.</summary>
     internal IEnumerable<WalRecord> Read(Lsn from)
     {
-        (position, previous) = (from.Value, 0);
+        (position, previous, pageTimeline) = (from.Value, 0, 0);
         if (!OpenSegment()) yield break;
         position -= (ulong)Offset;
         // A page may begin with the rest of an earlier record.
@@ -54,8 +76,13 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
             position += Math.Min(RoundUp(ContinuedBytes, 8), (ulong)(page.Length - Offset));
         }
         while (Offset == 0 && ContinuedBytes > page.Length - HeaderOfPage(position - 1));
+        // PostgreSQL gives the end of a record that fills its page as the page boundary, without the next header.
+        End = new(openTimeline, new(Offset == HeaderOfPage(position) ? position - (ulong)Offset : position));
         while (Next() is { } record)
+        {
+            End = new(openTimeline, record.End);
             if (record.Start >= from) yield return record;
+        }
     }
 
     /// <inheritdoc/>
@@ -71,7 +98,7 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         {
             if (Offset == 0)
             {
-                if (!EnterPage()) return null;
+                if (!EnterPage()) return BreakOff(length, done);
                 if ((PageFlags & ReplacesAbortedRecord) != 0) return Next();
                 if ((PageFlags & Continues) == 0 || ContinuedBytes != length - done) return null;
             }
@@ -93,6 +120,21 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
             isCheckpoint ? new Lsn((ulong)FirstField()) : null);
     }
 
+    /// <summary>Notes the declared end of a record whose next page is missing.</summary>
+    private WalRecord? BreakOff(uint length, long done)
+    {
+        bool isLinked = done < 16 || previous == 0 || BitConverter.ToUInt64(head, 8) == previous;
+        if (!isLinked || length > LargestRecord) return null;
+        ulong end = position;
+        for (long left = length - done; left > 0;)
+        {
+            int header = HeaderOfPage(end), piece = (int)Math.Min(left, page.Length - header);
+            (end, left) = (end + (ulong)(header + piece), left - piece);
+        }
+        NextRecordEnd = new(end);
+        return null;
+    }
+
     /// <summary>
     /// The start of the main data of a record without block references: the time of a commit in microseconds, or the
     /// redo position of a checkpoint.
@@ -112,6 +154,9 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         cancellation.ThrowIfCancellationRequested();
         if (!OpenSegment() || RandomAccess.Read(file!, page, (long)(position % (ulong)segmentBytes)) != page.Length) return false;
         if (BitConverter.ToUInt64(page, 8) != position) return false;
+        // A segment that is recycled at a timeline switch can keep its address.
+        if (BitConverter.ToUInt32(page, 4) < pageTimeline) return false;
+        pageTimeline = BitConverter.ToUInt32(page, 4);
         position += (ulong)HeaderOfPage(position);
         return true;
     }
@@ -124,7 +169,10 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         if (segment == openSegment) return true;
         Dispose();
         openSegment = ulong.MaxValue;
-        if (Find(walDirectory, Divergence.SegmentName(timeline, new(segment), segmentBytes)) is not { } path) return false;
+        string? FileOf(TimelineId candidate) =>
+            Find(walDirectory, Divergence.SegmentName(candidate, new(segment), segmentBytes));
+        openTimeline = TimelinesOf(segment).FirstOrDefault(candidate => FileOf(candidate) is not null, timeline);
+        if (FileOf(openTimeline) is not { } path) return false;
         file = File.OpenHandle(path);
         byte[] header = new byte[LongPageHeader];
         if (RandomAccess.Read(file, header, 0) != header.Length || BitConverter.ToUInt64(header, 8) != segment) return false;
@@ -132,6 +180,18 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         if (pageBytes is < 1024 or > 65536 || !BitOperations.IsPow2(pageBytes)) return false;
         (page, openSegment) = (new byte[pageBytes], segment);
         return true;
+    }
+
+    /// <summary>The timelines that have begun in or before a segment, newest first.</summary>
+    private IEnumerable<TimelineId> TimelinesOf(ulong segment)
+    {
+        TimelineId later = timeline;
+        foreach (TimelineSwitch left in (History?.Ancestors ?? []).Reverse())
+        {
+            if (left.SwitchPoint.Value < segment + (ulong)segmentBytes) yield return later;
+            later = left.Timeline;
+        }
+        yield return later;
     }
 
     private static ulong RoundUp(ulong value, ulong unit) => (value + unit - 1) / unit * unit;

@@ -47,6 +47,11 @@ public sealed class InstanceCommands(PostgresSettings settings, StatusReader? st
     public Task<CommandResult> CheckpointAsync(CancellationToken cancellation) => RunAsync("CHECKPOINT", cancellation);
 
     /// <summary>
+    /// Writes and flushes a WAL record. The agent's sessions wait for no standby (<see cref="LocalServer"/>).
+    /// </summary>
+    public const string AdvanceWal = "SELECT pg_catalog.pg_logical_emit_message(true, 'patroni.raft', '')";
+
+    /// <summary>
     /// Before rules of pg_hba.conf are written that ask for SCRAM: sees to it that the agent's own users have passwords stored for it. Null when PostgreSQL
     /// could not be asked.
     /// </summary>

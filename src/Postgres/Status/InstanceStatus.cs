@@ -46,6 +46,12 @@ public sealed record InstanceStatus
     public bool RecoveryRetries { get; init; }
     /// <summary>Standby: whether it waits with every commit before it applies it (recovery_min_apply_delay).</summary>
     public bool AppliesLate { get; init; }
+    /// <summary>Standby: the name of the recovery target parameter that is in effect; empty if there is none.</summary>
+    public string RecoveryTarget { get; init; } = "";
+    /// <summary>
+    /// Standby: whether the text of its restore_command shows that the command can deliver partial WAL files.
+    /// </summary>
+    public bool RestoresPartialFiles { get; init; }
     /// <summary>The running server's settings that a standby may not have lower than its primary.</summary>
     public StandbyLimits Limits { get; init; } = new(0, 0, 0, 0, 0);
     /// <summary>The port on which the running server listens, whatever its files say by now.</summary>
@@ -127,6 +133,10 @@ public sealed record ReplicationClient(
     string? User, string ApplicationName, string? ClientAddress, string State, string SyncState, int SyncPriority,
     Lsn? SentLsn, Lsn<FlushEnd>? FlushLsn, Lsn<ReplayEnd>? ReplayLsn)
 {
+    /// <inheritdoc cref="ConnectedStandby.Id"/>
+    public ulong Id { get; init; }
+    /// <summary>client_port.</summary>
+    public int ClientPort { get; init; }
     /// <summary>write_lsn.</summary>
     public Lsn<WriteEnd>? WriteLsn { get; init; }
     /// <summary>The process and the slot, if it has one yet, of a logical WAL sender; null for a physical one.</summary>

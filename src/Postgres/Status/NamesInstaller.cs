@@ -32,9 +32,6 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
 
     private const string Show = "SHOW synchronous_standby_names";
 
-    // What is written here waits for no standby (LocalServer), and its commit is flushed.
-    private const string Write = "SELECT pg_catalog.pg_logical_emit_message(true, 'patroni.raft', '')";
-
     /// <summary>
     /// Sets them. The names may be in force, in part or whole, also when it fails.
     /// </summary>
@@ -155,7 +152,7 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
     /// <summary>Writes and flushes a record; returns a position at or after its end that no standby had before.</summary>
     private static async Task<Lsn> AdvanceAsync(NpgsqlConnection connection, CancellationToken cancellation)
     {
-        await RunAsync(connection, Write, cancellation);
+        await RunAsync(connection, InstanceCommands.AdvanceWal, cancellation);
         return Lsn.Parse(await TextAsync(connection, "SELECT pg_catalog.pg_current_wal_flush_lsn()::text", cancellation));
     }
 

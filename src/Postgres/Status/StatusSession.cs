@@ -75,7 +75,12 @@ internal sealed class StatusSession : IAsyncDisposable
             replication.Add(new(CatalogNames.Read(reader, 0), Text(reader, 1) ?? "", Text(reader, 2), Text(reader, 3) ?? "", Text(reader, 4) ?? "",
                 reader.IsDBNull(5) ? 0 : reader.GetInt32(5), Position(reader, 6), Position(reader, 7)?.As<FlushEnd>(),
                 Position(reader, 8)?.As<ReplayEnd>())
-            { WriteLsn = Position(reader, 9)?.As<WriteEnd>(), Consumer = reader.IsDBNull(10) ? null : (reader.GetInt32(10), Text(reader, 11)) });
+            {
+                WriteLsn = Position(reader, 9)?.As<WriteEnd>(),
+                Consumer = reader.IsDBNull(10) ? null : (reader.GetInt32(10), Text(reader, 11)),
+                Id = reader.IsDBNull(12) ? 0 : (ulong)reader.GetInt64(12),
+                ClientPort = reader.IsDBNull(13) ? 0 : reader.GetInt32(13),
+            });
         await reader.NextResultAsync(cancellation);
         var slots = ImmutableArray.CreateBuilder<ReplicationSlot>();
         while (await reader.ReadAsync(cancellation)) slots.Add(ReadSlot(reader));
@@ -153,6 +158,17 @@ internal sealed class StatusSession : IAsyncDisposable
         await connection.DisposeAsync();
     }
 
+    /// <summary>
+    /// Only the name of the parameter is read. Its value may be text that the server's encoding cannot convert.
+    /// </summary>
+    private static readonly string RecoveryTarget = "CASE " + string.Concat(PostgresqlConf.Targets.Select(static name =>
+        $"WHEN pg_catalog.current_setting('{name}') <> '' THEN '{name}' ")) + "END";
+
+    /// <summary>
+    /// A fallback to the file that pg_receivewal is writing, or the option of Barman's tools for the same.
+    /// </summary>
+    private const string PartialRestore = "[.]partial|wal(-restore)?[ ](.*[ ])?(--partial|-P)([ ]|$)";
+
     // The wait event comes before the positions: seen waiting first, then the position is that of the wait or later, never earlier.
     // CASE keeps functions from being called in the role in which they raise an error.
     private static string Main(int major) => $"""
@@ -172,7 +188,9 @@ internal sealed class StatusSession : IAsyncDisposable
           pg_catalog.current_setting('max_prepared_transactions')::int, pg_catalog.current_setting('max_locks_per_transaction')::int,
           c.checkpoint_lsn::text, pg_catalog.current_setting('wal_level'),
           pg_catalog.current_setting('port')::int, pg_catalog.current_setting('listen_addresses'),
-          w.latest_end_lsn::text, x.r AND pg_catalog.current_setting('recovery_min_apply_delay') <> '0', w.pid
+          w.latest_end_lsn::text, x.r AND pg_catalog.current_setting('recovery_min_apply_delay') <> '0', w.pid,
+          CASE WHEN x.r THEN {RecoveryTarget} END,
+          x.r AND pg_catalog.current_setting('restore_command') ~ '{PartialRestore}'
         FROM (SELECT pg_catalog.pg_is_in_recovery() AS r) x
           CROSS JOIN pg_catalog.pg_control_system() s CROSS JOIN pg_catalog.pg_control_checkpoint() c CROSS JOIN pg_catalog.pg_control_recovery() m
           LEFT JOIN pg_catalog.pg_stat_wal_receiver w ON true
@@ -239,7 +257,8 @@ internal sealed class StatusSession : IAsyncDisposable
     private static readonly string Replication = $"""
         SELECT {CatalogNames.Bytes("usename::text")}, application_name, host(client_addr), state, sync_state, sync_priority, sent_lsn::text, flush_lsn::text, replay_lsn::text,
           write_lsn::text, (SELECT a.pid FROM pg_catalog.pg_stat_get_activity(r.pid) a WHERE a.datid IS NOT NULL),
-          (SELECT s.slot_name::text FROM pg_catalog.pg_get_replication_slots() s WHERE s.active_pid = r.pid LIMIT 1)
+          (SELECT s.slot_name::text FROM pg_catalog.pg_get_replication_slots() s WHERE s.active_pid = r.pid LIMIT 1),
+          (extract(epoch FROM backend_start) * 1000000)::bigint # (r.pid::bigint << 32), client_port
         FROM pg_catalog.pg_stat_replication r WHERE (application_name, state) IS DISTINCT FROM ('Patroni.Raft', 'startup') ORDER BY application_name, pid
         """;
 
@@ -324,6 +343,8 @@ internal sealed class StatusSession : IAsyncDisposable
             PrimaryConninfo = Text(reader, 21) ?? "",
             RecoveryRetries = Text(reader, 8) == "RecoveryRetrieveRetryInterval",
             AppliesLate = reader.GetBoolean(32),
+            RecoveryTarget = Text(reader, 34) ?? "",
+            RestoresPartialFiles = reader.GetBoolean(35),
             Limits = new(reader.GetInt32(22), reader.GetInt32(23), reader.GetInt32(24), reader.GetInt32(25), reader.GetInt32(26)),
         };
     }

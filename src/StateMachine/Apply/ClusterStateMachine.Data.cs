@@ -78,6 +78,7 @@ public static partial class ClusterStateMachine
     {
         foreach ((NodeName name, Member member) in context.State.Members)
         {
+            if (member.WalGap is not null) ChangeMember(context, name, static behind => behind with { WalGap = null });
             if (member.IsRestored) ChangeMember(context, name, static restored => restored with { IsRestored = false });
             if (member.HighWater?.Position.Timeline >= c.Timeline) ChangeMember(context, name, static other => other with { HighWater = null });
         }
@@ -140,7 +141,16 @@ public static partial class ClusterStateMachine
     {
         PendingPromotions = null,
         Members = context.State.Members.ToImmutableSortedDictionary(
-            static pair => pair.Key, static pair => pair.Value with { HighWater = null, PromotedByHand = null, Reclones = null, IsRestored = false }),
+            static pair => pair.Key,
+            static pair => pair.Value with
+            {
+                HighWater = null,
+                PromotedByHand = null,
+                Reclones = null,
+                IsRestored = false,
+                Connection = null,
+                WalGap = null,
+            }),
     };
 
     private static Outcome SetArchive(ApplyContext context, SetArchiveState c)

@@ -128,7 +128,12 @@ public static partial class ClusterStateMachine
         // The former leader's position stays the measure of lag until the winner is promoted; a series of failed winners must not lower it.
         Lsn? commonEnd = SupersedingRules.Applies(context.State, winner) ? SupersedingRules.CommonEnd(context.State, winner) : null;
         LeaderLease lease = NewLease(context, winner.Node, winner.Id, Lsn.Max(commonEnd ?? winner.EndOfWal, vacancy.LastLeaderLsn)) with
-        { Barred = vacancy.Barred, Former = vacancy.Former, SupersedingTimeline = commonEnd is null ? null : winner.Timeline };
+        {
+            Barred = vacancy.Barred,
+            Former = vacancy.Former,
+            SupersedingTimeline = commonEnd is null ? null : winner.Timeline,
+            ElectedWal = WalGapRules.ElectedWith(context.State, vacancy, winner),
+        };
         string rule = context.Move(ClusterTrigger.Elect, new Elected(lease));
         context.Record(
             rule, new LeaderElected(vacancy.Id, winner.Node, lease.Epoch, result.Verdicts)
@@ -139,8 +144,10 @@ public static partial class ClusterStateMachine
                 ForkLsn = commonEnd ?? Lineages.ForkOf(context.State, winner),
                 AbandonedTimeline = commonEnd is null ? null : context.State.LatestPromotion!.Timeline,
                 WalSource = ElectionRules.WalSource(context.State, vacancy, winner),
+                ChecksWal = lease.ElectedWal is not null,
             });
         NoteWinner(context, winner);
+        ForgetConnections(context);
         NotePlacement(context, vacancy);
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Elect, () => TakenOver(context, winner));
         if (context.State.Handover is { } request && IsSettledBy(request, vacancy, winner.Node))
@@ -158,7 +165,8 @@ public static partial class ClusterStateMachine
         SyncState alone = new(winner.Node, [], 0, context.Index) { LeaderIncarnation = winner.Incarnation };
         // Who won although it may miss commits leaves nobody who agrees with it.
         if (context.State.FeatureLevel < FeatureLevels.SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation)
-            || winner.Continuity is DataContinuity.Reverted or DataContinuity.Refilled) return alone;
+            || winner.Continuity is DataContinuity.Reverted or DataContinuity.Refilled
+            || WalGapRules.OpenGapOf(context.State, winner) is not null) return alone;
         if (sync.Leader == winner.Node) return sync with { Version = context.Index };
         ImmutableArray<SyncMember> standbys =
         [

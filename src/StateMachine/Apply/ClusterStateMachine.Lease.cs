@@ -97,7 +97,7 @@ public static partial class ClusterStateMachine
         // From the fork on, lag is measured against the new primary, no longer against what the former one had written.
         Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
         string rule = context.Move(ClusterTrigger.Promote,
-            new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last, SupersedingTimeline = null }, promotion, false));
+            new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last, SupersedingTimeline = null, ElectedWal = null }, promotion, false));
         context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), Limits.LineageCapacity), PendingPromotions = null };
         // Until the winner has applied this entry, it promotes a crashed PostgreSQL again. The position explains no fork of another member.
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(c.Node, new(c.Timeline, new(ulong.MaxValue))));

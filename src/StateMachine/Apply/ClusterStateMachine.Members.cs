@@ -29,6 +29,8 @@ public static partial class ClusterStateMachine
                 PromotedByHand = Lineages.IsPromotedByHand(context.State, c.Node, c.Report) ? c.Report.Incarnation : before?.PromotedByHand,
                 IsRestored = IsRestoredAfter(context.State, before, c.Report),
                 Reclones = ReclonesAfter(before?.Reclones, c.Report),
+                Connection = before?.Connection,
+                WalGap = before?.WalGap,
             })
         };
         if (before?.Presence != MemberPresence.Alive)
@@ -180,15 +182,8 @@ public static partial class ClusterStateMachine
         if (member?.ScheduledRestart is not null) context.MoveRestart(RestartTrigger.Remove, c.Node, null, null);
         foreach ((NodeMode mode, _) in member?.Orders ?? []) context.MoveMode(ModeTrigger.Remove, c.Node, mode, null, null);
         context.State = context.State with { Members = context.State.Members.Remove(c.Node) };
-        if (context.State.FeatureLevel >= FeatureLevels.SynchronousLevel && context.State.Sync.Standbys.Any(member => member.Node == c.Node))
-        {
-            // As many others as before are asked; where fewer are left, only the primary can lead.
-            SyncState before = context.State.Sync;
-            ImmutableArray<SyncMember> left = before.Standbys.RemoveAll(member => member.Node == c.Node);
-            (string rule, _) = context.MoveSyncSet(SyncSetTrigger.Remove,
-                () => before with { Standbys = left, Quorum = Math.Min(before.Quorum, left.Length), Version = context.Index });
-            context.Record(rule, SetChanged(context.State, before, static _ => SyncReason.Removed));
-        }
+        if (context.State.FeatureLevel >= FeatureLevels.SynchronousLevel && IsStandbyOfSet(context.State, c.Node))
+            DropFromSet(context, c.Node, SyncSetTrigger.Remove, SyncReason.Removed);
         if (context.State.Handover is { } request && (request.Candidate == c.Node || request.Leader == c.Node))
             context.MoveHandover(HandoverTrigger.Remove, null, new HandoverCleared(request.RequestIndex, Why.NodeRemoved.Of(c.Node)));
         if (endsTopology) context.MoveFailsafe(FailsafeTrigger.Remove, NoTopology);

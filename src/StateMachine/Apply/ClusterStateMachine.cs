@@ -107,6 +107,9 @@ public static partial class ClusterStateMachine
         CommandTag.ReportWitness => RecordWitness(context, (ReportWitness)c),
         CommandTag.SetProxy => ProxyHandlers.Set(context, (SetProxy)c),
         CommandTag.RemoveProxy => ProxyHandlers.Remove(context, (RemoveProxy)c),
+        CommandTag.RecordConnection => RecordConnection(context, (RecordConnection)c),
+        CommandTag.AnswerConnection => AnswerConnection(context, (AnswerConnection)c),
+        CommandTag.ReportWalGap => RecordWalGap(context, (ReportWalGap)c),
     };
 #pragma warning restore CS8524
 }

@@ -39,7 +39,8 @@ public static class RestoreCommandRules
             // A restart forgets that the member has streamed.
             if (isSuspended && view.Memory.Actions.SkipsArchiveAt == view.Observed.Raft.Timers.VacancyAtMs && !ArchivedWalRules.LeavesRemote(state))
                 return true;
-            return (isSuspended || IsSlow(view)) && ArchivedWalRules.Need(view) == ArchiveNeed.None;
+            return (isSuspended || IsSlow(view) || HasElectedWalToReplay(view))
+                && ArchivedWalRules.Need(view) == ArchiveNeed.None;
         }
         if (!CanStream(view)) return false;
         MemberReport? leader = state.Members.GetValueOrDefault(led.Lease.Holder)?.Report;
@@ -146,6 +147,14 @@ public static class RestoreCommandRules
     /// </summary>
     private static bool MayPassFork(ClusterState state, TimelineId timeline) =>
         !state.IsStandbyCluster && timeline < state.LatestPromotion?.Timeline;
+
+    /// <summary>
+    /// Recovery prefers the archive to <c>pg_wal</c>, so an incomplete archived file would replace WAL that the
+    /// election has counted.
+    /// </summary>
+    private static bool HasElectedWalToReplay(NodeView view) =>
+        view is { State.Lease: { ElectedWal: { IsPromised: true } elected } lease, Server: StandbyServer standby }
+        && lease.Holder == view.Self && standby.ReplayLsn < elected.End.Lsn;
 
     private static bool MaySuspend(NodeObservation world) =>
         world.Traits.RestoresFromArchive && CanReload(world) && world.Postgres.TimelineProbe is not { IsFound: true };

@@ -174,6 +174,9 @@ public static class CommandCodec
         CommandTag.ReportWitness => ReportWitness.Read(ref r),
         CommandTag.SetProxy => SetProxy.Read(ref r),
         CommandTag.RemoveProxy => RemoveProxy.Read(ref r),
+        CommandTag.RecordConnection => RecordConnection.Read(ref r),
+        CommandTag.AnswerConnection => AnswerConnection.Read(ref r),
+        CommandTag.ReportWalGap => ReportWalGap.Read(ref r),
     };
 #pragma warning restore CS8524
 }

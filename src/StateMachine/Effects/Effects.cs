@@ -126,3 +126,9 @@ public sealed record PrepareStop(long StandstillMs, bool EndsArchiver) : Effect
 
 /// <summary>Replace the agent by a new run of the installed program, and leave PostgreSQL and the guard running.</summary>
 public sealed record RestartAgent : Effect;
+
+/// <summary>
+/// Look at PostgreSQL again, and read all WAL that has not been replayed
+/// (<see cref="Observations.RecoveryView.Readable"/>).
+/// </summary>
+public sealed record ReadWal : Effect;

@@ -13,6 +13,7 @@ using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Elections;
@@ -31,9 +32,12 @@ internal static class ElectionDecisions
         StayOutInPause,
         static (view, _) => BrokenLoginDecisions.Restart(view),
         static (view, _) => RecoveryDecisions.ResumeArchive(view, null),
+        static (view, vacancy) =>
+            vacancy.Candidate == view.Self ? RecoveryTargetRules.Restart(view, NodeRule.ElectionRecoveryTarget) : null,
         AwaitArchivedTimeline,
         RaceBackoff,
         YieldToNamedCandidate,
+        static (view, _) => AnswerFirst(view),
     ];
 
     internal static Decision WhenVacant(NodeView view, Vacancy vacancy) =>
@@ -41,6 +45,9 @@ internal static class ElectionDecisions
 
     /// <summary>With priority 0, a member reports its WAL and cannot win.</summary>
     private static int PriorityOf(NodeView view) =>
+        RecoveryTargetRules.TargetOf(view) is not null ? 0 : PriorityWithoutTarget(view);
+
+    private static int PriorityWithoutTarget(NodeView view) =>
         FencingDecisions.WhyUnprotected(view) is null && WhyPromotionWaits(view) is null ? TaggedPriority(view) : 0;
 
     private static int TaggedPriority(NodeView view) =>
@@ -61,8 +68,33 @@ internal static class ElectionDecisions
             return Withdraw("the member has fetched more WAL from the archive", "entering the leader election again with the WAL from the archive");
         return WhyOutdated(view, stand) is { } change
             ? Withdraw(change)
-            : Decision.Wait(NodeRule.ElectionStood, DescribeCandidacy(view.State, vacancy, stand));
+            : GiveUpTarget(view, vacancy, stand)
+                ?? Decision.Wait(NodeRule.ElectionStood, DescribeCandidacy(view.State, vacancy, stand));
     }
+
+    /// <summary>
+    /// The operator's recovery target stays, unless the election has no winner and this member would win without it.
+    /// </summary>
+    private static Decision? GiveUpTarget(NodeView view, Vacancy vacancy, Stand stand)
+    {
+        if (vacancy.LastFruitlessIndex < stand.Index
+            || RecoveryTargetRules.Restart(view, NodeRule.ElectionRecoveryTarget) is not { } restart)
+            return null;
+        Stand withoutTarget = stand with { FailoverPriority = PriorityWithoutTarget(view) };
+        Vacancy restarted = vacancy with { Stands = vacancy.Stands.SetItem(view.Self, withoutTarget) };
+        return ElectionRules.Judge(view.State, vacancy).Winner is null
+            && ElectionRules.Judge(view.State, restarted).Winner?.Node == view.Self
+            ? restart
+            : null;
+    }
+
+    /// <summary>The answer can take this member out of the synchronous set, which the election must know first.</summary>
+    private static Decision? AnswerFirst(NodeView view) =>
+        ConnectionAnswers.Pending(view) is not null && view.Data is PresentData data
+            && view.State.Sync.Contains(view.Self, data.Incarnation)
+            ? Decision.Wait(NodeRule.ElectionAnswerFirst,
+                "checking that this member has the WAL that was confirmed in its name")
+            : null;
 
     /// <summary>A refusal appears only after a round without a winner. Until then, more answers may lift it.</summary>
     private static string DescribeCandidacy(ClusterState state, Vacancy vacancy, Stand stand)
@@ -143,6 +175,9 @@ internal static class ElectionDecisions
                 return DeclineOnce(view, vacancy, $"PostgreSQL does not start: {RetryRules.AttemptsOf(view, ActionKind.StartStandby)!.Reason}");
             case ServerStopped when Yields(view, vacancy):
                 return Decision.Wait(NodeRule.ElectionYield, "waiting for the leader election before starting PostgreSQL as a standby");
+            case ServerStopped when MayLoseWalAtStart(view) && view.Memory.Replication.Reading is null:
+                return Decision.Do(NodeRule.ElectionReadWal,
+                    "reading the WAL files before restore_command can replace them", new ReadWal());
             case ServerStopped:
                 return Decision.Do(NodeRule.ElectionRecover, "starting PostgreSQL as a standby to find its last WAL position for the leader election",
                     new RunAction(new StartStandbyAction(null)));
@@ -163,12 +198,17 @@ internal static class ElectionDecisions
                 return DetachForElection();
             case StandbyServer seen when view.SeenBeforeVacancy && !(IsSoleCandidate(view, vacancy) && HasReplayedShutdown(view, vacancy, seen)):
                 return Decision.Wait(NodeRule.ElectionLookAgain, "checking the WAL position again, because the previous primary may have sent more WAL during its shutdown");
-            case StandbyServer server when EndToStandWith(view, server) is { IsValid: true } end:
+            case StandbyServer server when EndToStandWith(view, server) is { IsValid: true } present:
                 var data = (PresentData)view.Data;
+                Lsn<ProvenEnd> end = WithFormerEnd(view, server.Timeline, present);
                 return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
                     new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end,
                         view.State.FeatureLevel >= FeatureLevels.ReplayLevel ? server.ReplayLsn : default, priority, server.History)
                     { Continuity = ContinuityOf(view) }));
+            // A replay that has stopped at its target never shows the end of the WAL.
+            case StandbyServer when vacancy.LastFruitlessIndex > 0
+                && RecoveryTargetRules.Restart(view, NodeRule.ElectionRecoveryTarget) is { } restart:
+                return restart;
             case StandbyServer:
                 return AwaitRecovery(view, vacancy, NodeRule.ElectionEndUnknown, "PostgreSQL is still replaying WAL, so its last WAL position is not known yet");
             case ServerStarting starting:
@@ -227,6 +267,23 @@ internal static class ElectionDecisions
         : RecoveryDecisions.AppliesLate(view.State) ? ((Lsn)server.ReplayLsn).As<ProvenEnd>()
         : server.Recovery.End is { } end && end.Timeline == server.Timeline ? Lsn.Max(end.Lsn, server.ReplayLsn).As<ProvenEnd>()
         : default;
+
+    /// <summary>
+    /// Recovery prefers an archived file to the one in <c>pg_wal</c>, even if the archived file is shorter.
+    /// </summary>
+    private static bool MayLoseWalAtStart(NodeView view) =>
+        view.Traits.RestoresFromArchive
+        && view.State is { FeatureLevel: >= FeatureLevels.EvidenceLevel, Sync.Leader: not null, IsStandbyCluster: false };
+
+    /// <summary>
+    /// The election must count the WAL that this member had before its start. If the start has shortened that WAL, the
+    /// check before the promotion finds the gap.
+    /// </summary>
+    private static Lsn<ProvenEnd> WithFormerEnd(NodeView view, TimelineId timeline, Lsn<ProvenEnd> end) =>
+        MayLoseWalAtStart(view) && view.Memory.Replication.Longest is { } former && former.End.Timeline == timeline
+        && former.Incarnation == ((PresentData)view.Data).Incarnation && view.MissingWal is null
+            ? Lsn.Max(former.End.Lsn, end).As<ProvenEnd>()
+            : end;
 
     /// <summary>Whether a primary for the end of whose lease this election did not wait may still acknowledge commits.</summary>
     private static bool MayFormerWrite(NodeView view, Vacancy vacancy) =>

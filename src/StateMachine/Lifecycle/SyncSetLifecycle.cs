@@ -42,6 +42,8 @@ public enum SyncSetTrigger
     Wipe,
     /// <summary>The major version changes.</summary>
     Upgrade,
+    /// <summary>The connection with a member's name is foreign, or cannot be checked.</summary>
+    Distrust,
 }
 
 /// <summary>
@@ -62,6 +64,8 @@ public static class SyncSetLifecycle
             new(SyncSetState.On, SyncSetTrigger.Elect, SyncSetState.On, "election.won",
                 "the previous primary replaces the winner in the set, because it also has every acknowledged commit"),
             new(SyncSetState.On, SyncSetTrigger.Remove, SyncSetState.On, "sync.removed", "the standby was removed from the cluster"),
+            new(SyncSetState.On, SyncSetTrigger.Distrust, SyncSetState.On, "sync.removed",
+                "the connection with the standby's name is foreign, or cannot be checked"),
             new(SyncSetState.On, SyncSetTrigger.Forget, SyncSetState.Off, "sync.off", "lost Raft log entries may have changed the set"),
             new(SyncSetState.On, SyncSetTrigger.Follow, SyncSetState.Off, "sync.off", "the cluster became a standby cluster and accepts no commits"),
             new(SyncSetState.On, SyncSetTrigger.Upgrade, SyncSetState.On, "sync.upgraded",

@@ -21,6 +21,10 @@ public static class ElectionRules
         static (state, _, stand) => state.Restored is { } restored && !Fitness.IsWanted(state, stand.Node)
             ? (VerdictRule.Restored, Why.RestoredByHand.Of(restored.Name))
             : null,
+        static (state, _, stand) => stand.FailoverPriority <= 0 && Fitness.HasRecoveryTarget(state, stand.Node)
+            ? (VerdictRule.RecoveryTarget, Why.RecoveryTarget.Of())
+            : null,
+        static (state, _, stand) => WalGapRules.Refusal(state, stand),
         static (_, _, stand) => stand.FailoverPriority <= 0 ? (VerdictRule.NoFailover, Why.NoFailover.Of(stand.FailoverPriority)) : null,
         static (state, _, stand) => Fitness.Reverted(state, stand.Node, stand.Continuity),
         static (state, _, stand) => Fitness.Refusal(state, stand.Node, stand.Incarnation),
@@ -100,7 +104,8 @@ public static class ElectionRules
     /// <summary>
     /// Whether a member outside of the synchronous set may lead because it provably has every acknowledged commit, while the set is in doubt. It has them if it
     /// has the primary's shutdown checkpoint. It also has them if it has more WAL than an eligible member that was restarted, whose data may be a snapshot that
-    /// is too recent for its high-water mark to show.
+    /// is too recent for its high-water mark to show. And it has them if it has all WAL with which a winner with a gap
+    /// was elected.
     /// </summary>
     private static bool HasEveryAcknowledgedCommit(ClusterState state, Vacancy vacancy, Stand stand)
     {
@@ -109,6 +114,7 @@ public static class ElectionRules
             || Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, stand) is not null) return false;
         bool HasLostData(SyncMember member) =>
             state.Members.GetValueOrDefault(member.Node)?.Report is { } report && (report.IsReverted || report.Incarnation != member.Incarnation);
+        if (WalGapRules.Closes(state, vacancy, stand)) return true;
         if (HasShutdown(state, vacancy, stand) && sync.Standbys.Any(HasLostData)) return true;
         return vacancy.Stands.Values.Any(other => other.Continuity == DataContinuity.Restarted && other.Timeline == stand.Timeline
             && other.EndOfWal < stand.EndOfWal && sync.Covers(other.Node, other.Incarnation) && Refusal(state, vacancy, other) is null);
@@ -143,10 +149,12 @@ public static class ElectionRules
         if (sync.Quorum == 0 || sync.Leader is not { } leader || (stand.Node == leader && stand.Incarnation == sync.LeaderIncarnation)) return null;
         if (state.FeatureLevel >= FeatureLevels.SynchronousLevel && (HasShutdown(state, vacancy, stand) || Fitness.AcceptsDataLoss(state, stand.Node)))
             return null;
+        if (WalGapRules.Closes(state, vacancy, stand)) return null;
         int votes = 0;
         foreach (Stand other in vacancy.Stands.Values)
         {
             if (other.Node == stand.Node || other.Continuity is DataContinuity.Reverted or DataContinuity.Refilled) continue;
+            if (WalGapRules.OpenGapOf(state, other) is not null) continue;
             if (sync.Covers(other.Node, other.Incarnation) && ContainsWalOf(stand, other)) votes++;
         }
         return votes >= sync.Quorum

@@ -41,7 +41,15 @@ public static class Fitness
 
     /// <summary>Whether the member reports that its interface for the virtual IP has no carrier.</summary>
     internal static bool LacksCarrier(ClusterState state, NodeName? node) =>
-        node is { } name && state.Members.GetValueOrDefault(name)?.Report.Problems.Items.Any(static one => one.Code == ProblemCodes.NoCarrier) == true;
+        node is { } name && Reports(state, name, ProblemCodes.NoCarrier);
+
+    /// <summary>Whether the member reports that it runs with a recovery target.</summary>
+    internal static bool HasRecoveryTarget(ClusterState state, NodeName node) =>
+        state is { FeatureLevel: >= FeatureLevels.EvidenceLevel, Settings.IsStandbyCluster: false }
+            && Reports(state, node, ProblemCodes.RecoveryTarget);
+
+    private static bool Reports(ClusterState state, NodeName node, string code) =>
+        state.Members.GetValueOrDefault(node)?.Report.Problems.Items.Any(one => one.Code == code) == true;
 
     /// <summary>Whether an operator fenced the node.</summary>
     public static bool IsFenced(ClusterState state, NodeName node) => state.Members.GetValueOrDefault(node) is { Fence: not null };

@@ -71,10 +71,23 @@ public static class Takeover
     /// <summary>A running standby that cannot win still confirms the others' WAL in quorum mode, as a candidate with priority 0.</summary>
     private static TakeoverAssessment PredictElection(ClusterState state, TakeoverVerdict[] verdicts)
     {
+        // A member with a recovery target is restarted for the election only if no other member can take over.
+        TakeoverAssessment withTargets = PredictElection(state, verdicts, keepsTargets: true);
+        return withTargets.Best() is null && verdicts.Any(one => Fitness.HasRecoveryTarget(state, one.Member.Name))
+            ? PredictElection(state, verdicts, keepsTargets: false)
+            : withTargets;
+    }
+
+    private static TakeoverAssessment PredictElection(ClusterState state, TakeoverVerdict[] verdicts, bool keepsTargets)
+    {
+        bool MayWin(TakeoverVerdict one) =>
+            one.IsEligible && !(keepsTargets && Fitness.HasRecoveryTarget(state, one.Member.Name));
         ImmutableSortedDictionary<NodeName, Stand> stands = verdicts
             .Where(static one => one.IsEligible
                 || one.Member is { Presence: MemberPresence.Alive, Report: { State: PostgresState.Running, Role: PostgresRole.Replica, DiskTrouble: "" } })
-            .Select(one => one.IsEligible ? CandidacyOf(state, one.Member) : CandidacyOf(state, one.Member) with { FailoverPriority = 0 })
+            .Select(one => MayWin(one)
+                ? CandidacyOf(state, one.Member)
+                : CandidacyOf(state, one.Member) with { FailoverPriority = 0 })
             .ToImmutableSortedDictionary(static stand => stand.Node, static stand => stand);
         Vacancy vacancy = ExpectedVacancy(state);
         CandidateVerdict[] ranked =

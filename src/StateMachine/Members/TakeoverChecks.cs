@@ -24,6 +24,10 @@ internal static class TakeoverChecks
         // Such a member restarts before it stands in an election, so it stays a candidate once the leader is gone.
         new("member.logins-fail", Now, static (state, member) =>
             state.Leadership is Led && RehearsalRules.LoginsFail(member.Report) ? "all new logins to its PostgreSQL fail" : null),
+        new("member.recovery-target", Requested, static (state, member) =>
+            state.Leadership is Led && Fitness.HasRecoveryTarget(state, member.Name)
+            ? "PostgreSQL runs with a recovery target; restart the member first, which removes the target"
+            : null),
         new("member.rejects-standbys", TakeoverPurpose.Switchover, RehearsalRules.WhyCommitsWouldBlock),
         new(NoSyncCode, TakeoverPurpose.InPrinciple, IsNeverSynchronous),
         new("member.not-streaming", TakeoverPurpose.Switchover, IsNotStreaming, ObstacleKind.Reconnection),

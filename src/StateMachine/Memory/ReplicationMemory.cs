@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Memory;
@@ -28,6 +29,20 @@ public sealed record ReplicationMemory
     /// <summary>The WAL position that this node lacked in the last turn, and the leadership that it held then; null otherwise.</summary>
     public (Epoch Epoch, WalPosition Missing)? Reverted { get; init; }
 
+    /// <summary>What the WAL files held when they were last read; null if that may have changed since.</summary>
+    public WalReading? Reading { get; init; }
+
+    /// <summary>
+    /// The most WAL that this member has had since the cluster lost its primary; null while it has one, or this member
+    /// has won.
+    /// </summary>
+    public (Incarnation Incarnation, WalPosition End)? Longest { get; init; }
+
+    /// <summary>
+    /// The end of the complete records that this member had as the winner of that epoch, before its promotion.
+    /// </summary>
+    public (Epoch Epoch, Lsn End)? Checked { get; init; }
+
     internal ReplicationMemory Before(NodeAction action) => action switch
     {
         StartStandbyAction start => this with { Upstream = new(start.Upstream, true) },
@@ -42,11 +57,19 @@ public sealed record ReplicationMemory
             ? this with { Upstream = ended.Succeeded ? set with { IsBeingSet = false } : null }
             : this;
 
-    internal ReplicationMemory Observe(NodeObservation world, ServerView server, WalPosition? missing)
+    internal ReplicationMemory Observe(NodeObservation world, ServerView server, WalPosition? missing, long? lastActionMs)
     {
         long lookedMs = world.Postgres.LookedMs;
+        WalReading? reading = WalReading.Observe(Reading, world, lastActionMs);
         return this with
         {
+            Reading = reading,
+            Longest = LongestAfter(world, server, reading),
+            // Once the promotion has been ordered, a later reading must not lower what it has to reach.
+            Checked = reading is { Wal: { Failure: null } wal } && !world.IsBusy
+                && world.State.Lease is { ElectedWal: not null } won
+                ? (won.Epoch, wal.End)
+                : Checked,
             LookedMs = lookedMs,
             StreamedMs = server is StandbyServer { IsStreaming: true } ? lookedMs : StreamedMs,
             WalArrived = server is StandbyServer { IsStreaming: true } streaming && streaming.EndOfWal > WalArrived.Lsn
@@ -59,5 +82,20 @@ public sealed record ReplicationMemory
             Source = Source.Observe(world, server),
             Stream = StreamTracker.Observe(Stream, world, server),
         };
+    }
+
+    private (Incarnation, WalPosition)? LongestAfter(NodeObservation world, ServerView server, WalReading? reading)
+    {
+        if (world.State.Leadership is Led || world.State.Leader == world.Self || world.Data is not PresentData data)
+            return null;
+        WalPosition? end = server switch
+        {
+            StandbyServer { IsStreaming: false, EndOfWal.IsValid: true } standby => new(standby.Timeline, standby.EndOfWal),
+            ServerStopped when reading is { Wal: { Failure: null } wal } => new(wal.Timeline, wal.End),
+            _ => null,
+        };
+        bool isKept = Longest is { } known && known.Incarnation == data.Incarnation
+            && (end is null || end.IsBefore(known.End));
+        return isKept ? Longest : end is null ? null : (data.Incarnation, end);
     }
 }

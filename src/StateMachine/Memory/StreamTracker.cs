@@ -37,5 +37,7 @@ public sealed record StreamTracker(NodeName Upstream, Lsn Reached, long SinceMs)
     /// <param name="upstream">The upstream, in words.</param>
     /// <param name="problem">What PostgreSQL said of the slot.</param>
     public static MemberProblem OfSlot(string upstream, string problem) => new(ProblemCodes.ReplicationSlot,
-        $"not streaming from {upstream}: {problem}; run 'patroni-raft slots', and if {upstream} has reached max_replication_slots, drop a slot or raise the setting");
+        $"not streaming from {upstream}: {problem}; " + (problem.Contains("is active", StringComparison.Ordinal)
+            ? $"find the client that uses the slot in pg_stat_replication on {upstream}, and stop it"
+            : $"run 'patroni-raft slots', and if {upstream} has reached max_replication_slots, drop a slot or raise the setting"));
 }

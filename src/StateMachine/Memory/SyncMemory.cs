@@ -51,10 +51,24 @@ public sealed record SyncMemory
     public ImmutableSortedDictionary<NodeName, long> AbsentSince { get; init; } = ImmutableSortedDictionary<NodeName, long>.Empty;
     /// <summary>What the connected standbys confirm, on a primary of a synchronous cluster.</summary>
     public ImmutableSortedDictionary<NodeName, StandbyPulse> Pulses { get; init; } = ImmutableSortedDictionary<NodeName, StandbyPulse>.Empty;
+    /// <summary>On a primary of a synchronous cluster: the connections with each member's name.</summary>
+    public ImmutableSortedDictionary<NodeName, ConnectionTracker> Connections { get; init; } =
+        ImmutableSortedDictionary<NodeName, ConnectionTracker>.Empty;
+    /// <summary>
+    /// The index of the check of this member's own name, and when this agent first saw it, in CLOCK_BOOTTIME
+    /// milliseconds.
+    /// </summary>
+    public (long Index, long AtMs) Asked { get; init; }
     /// <summary>Since when this standby wants to leave the set because it is about to go, CLOCK_BOOTTIME milliseconds; null when it does not.</summary>
     public long? LeavingSinceMs { get; init; }
     /// <summary>What is waited for, for operators.</summary>
     public SyncProgress Progress { get; init; } = SyncProgress.None;
+
+    /// <summary>Whether a new connection awaits its proof.</summary>
+    internal bool IsChecking { get; init; }
+
+    /// <summary>Whether something is about to change, so that PostgreSQL is looked at often.</summary>
+    public bool IsChanging => Progress.IsMoving || IsChecking;
 
     /// <summary>Takes note of a decision: who waits to leave the set goes on saying so until what it left for is done.</summary>
     public SyncMemory After(Decision decision, NodeView view) =>

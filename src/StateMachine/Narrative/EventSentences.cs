@@ -74,6 +74,9 @@ public static class EventSentences
             + $"{Seconds(f.SignalledMs)}, "
             + (f.Left > 0 ? $"{f.Left} had not exited after {Seconds(f.ElapsedMs)}" : $"all had exited after {Seconds(f.ElapsedMs)}"),
         WalDiscarded e => Discarded(e.Node, e.Wal),
+        WalGapFound e =>
+            $"{e.Node} was elected with WAL up to {e.Gap.Elected.End.Lsn}, but its complete records ended at {e.Gap.Found}"
+            + (e.Gap.Elected.IsPromised ? $", so {e.Node} did not become the primary" : ""),
         NodeModeSet { Mode: NodeMode.Fence } e => e.Order.After($"{e.Node} was manually fenced"),
         NodeModeSet e => e.Order.After($"{e.Node} was put into node maintenance"),
         NodeModeEnded e => $"the {(e.Mode == NodeMode.Fence ? "manual fence" : "node maintenance")} of {e.Node} {(e.Expired ? "expired" : "ended")}",
@@ -138,6 +141,8 @@ public static class EventSentences
         SyncReason.Site => "not in a site that synchronous_cross_site chooses",
         SyncReason.CannotLead => "replaced by a standby that was eligible for failover",
         SyncReason.AmbiguousName => "several connections used its name as application_name",
+        SyncReason.ForeignConnection => "another server or tool confirmed WAL under its name",
+        SyncReason.UncheckedConnection => "its agent did not show that the connection with its name was its own",
         SyncReason.OtherData => "its data directory was replaced or unreadable",
         SyncReason.NotAwaited => "not required by synchronous_standby_names",
         SyncReason.Promotion => "not yet streaming from the new primary",

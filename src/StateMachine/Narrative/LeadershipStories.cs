@@ -135,6 +135,9 @@ internal sealed class StoryContext
             case VacancyOpened e:
                 PrimaryLost = LossAfter(record, e);
                 break;
+            case WalGapFound e when PrimaryLost is { } loss:
+                PrimaryLost = loss with { Gaps = loss.Gaps.Add(e) };
+                break;
             case LeaderPromoted:
                 (PrimaryLost, Holder) = (null, HolderRole.Primary);
                 break;

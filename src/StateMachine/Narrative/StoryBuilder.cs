@@ -12,10 +12,10 @@ internal sealed class StoryBuilder
     private readonly Dictionary<NodeName, Incarnation> data = [];
     private readonly List<WalDiscarded> discarded = [];
     private readonly EventRecord? request;
-    private readonly PrimaryLoss? primaryLost;
     private readonly EventRecord? fenceRecord;
     private readonly bool wasFencedBefore;
     private readonly UpgradeCommitted? upgrade;
+    private PrimaryLoss? primaryLost;
     private UpgradeRolledBack? rollback;
     private VacancyOpened? opening;
     private long openedMs;
@@ -103,6 +103,10 @@ internal sealed class StoryBuilder
             case LeaderElected e:
                 (elected, electedRecord, dataAtElection) = (e, record, new(data));
                 followers.Remove(e.Winner);
+                Tell(record);
+                break;
+            case WalGapFound e:
+                if (primaryLost is not null) primaryLost = primaryLost with { Gaps = primaryLost.Gaps.Add(e) };
                 Tell(record);
                 break;
             case LeaderPromoted e:

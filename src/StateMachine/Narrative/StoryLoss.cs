@@ -13,6 +13,9 @@ internal sealed record PrimaryLoss(EventRecord Record, VacancyOpened Opening, In
     /// <summary>Winners since then whose lease expired before they reported a promotion: each may have been a primary all the same.</summary>
     public ImmutableArray<NodeName> Vanished { get; init; } = [];
 
+    /// <summary>The winners since then that lacked WAL which they were elected with.</summary>
+    public ImmutableArray<WalGapFound> Gaps { get; init; } = [];
+
     /// <summary>The synchronous set that the last of those left who may have acknowledged commits.</summary>
     public SyncState Set { get; init; } = Opening.Sync;
 
@@ -56,6 +59,7 @@ internal static class StoryLoss
         bool isReverted = elected.Continuity == DataContinuity.Reverted;
         // WAL after a fork is not the former primary's, however far it goes.
         had = elected.ForkLsn ?? had;
+        if (WithoutEvidence(loss, elected, promotion, had) is { } unproven) return unproven;
         NodeName[] vanished = [.. loss.Vanished.Where(node => node != elected.Winner).Distinct()];
         string unknown = isNewGroup ? " The Raft group was re-created, so commits of a primary that only the lost voters knew about may be missing."
             : vanished.Length > 0 ? $" {EventSentences.Names(vanished)} won an earlier election and then lost the lease. Any commits made there may be missing."
@@ -77,9 +81,15 @@ internal static class StoryLoss
         SyncState set = vanished.Length > 0 ? loss.Set : opening.Sync;
         NodeName[] counted = isNewGroup || set.Leader is not { } primary ? []
             : [.. set.Standbys.Add(new(primary, set.LeaderIncarnation)).Where(member => !HasOtherData(member)).Select(static member => member.Node).Order()];
-        if (counted.Contains(elected.Winner) && elected.Winner != set.Leader && !mayLackOwnWal)
+        WalGapFound? closed = isNewGroup || set.Leader is null || vanished.Length > 0 ? null
+            : loss.Gaps.LastOrDefault(found =>
+                found.Gap is { Elected.IsPromised: true, MayHaveCommitted: false } && had >= found.Gap.Elected.End.Lsn);
+        if ((closed is not null || (counted.Contains(elected.Winner) && elected.Winner != set.Leader)) && !mayLackOwnWal)
         {
-            (bool areEnough, string answers) = Answers(set.Quorum, counted, elected);
+            (bool areEnough, string answers) = closed is null
+                ? Answers(set.Quorum, [.. counted.Where(node => loss.Gaps.All(found => found.Node != node))], elected)
+                : (true, $" {elected.Winner} had all WAL with which {closed.Node} was elected before.");
+            if (areEnough && elected.ChecksWal && promotion is null) return NotPromoted(loss);
             return new(areEnough ? LossKind.NothingAcknowledged : LossKind.Possible, missing, opening.LastLeaderLsn, had, unseen, areEnough
                 ? $"No confirmed commit was lost: {elected.Winner} had every commit that was confirmed by the synchronous standbys "
                     + $"({Standbys(set)}).{answers}{Behind(missing, loss, had)} {Unconfirmed}{Restarted(elected)}"
@@ -108,6 +118,38 @@ internal static class StoryLoss
             ? $"Possible data loss.{unknown} {positions}"
             : $"Possible data loss: {atRisk} may be missing{because}.{unknown} {positions}");
     }
+
+    /// <summary>The verdict if the promotion has not kept the WAL that the election counted; otherwise null.</summary>
+    private static LossVerdict? WithoutEvidence(PrimaryLoss loss, LeaderElected elected, Promotion? promotion, Lsn had)
+    {
+        Lsn last = loss.Opening.LastLeaderLsn;
+        if (loss.Gaps.LastOrDefault(found => found.Node == elected.Winner)?.Gap is { } gap
+            && (gap.Epoch == elected.Epoch || had < gap.Elected.End.Lsn || elected.ForkLsn is not null))
+        {
+            if (promotion is null) return NotPromoted(loss);
+            Lsn kept = gap.Epoch == elected.Epoch ? Lsn.Max(gap.Found, promotion.ForkLsn) : had;
+            long missing = Lsn.Lag(kept, Lsn.Max(last, gap.Elected.End.Lsn));
+            if (missing > 0)
+            {
+                return new(LossKind.Known, missing, last, kept, 0,
+                    $"Data loss: at least {missing} bytes of WAL are missing, because the WAL files of "
+                    + $"{elected.Winner} ended at {kept}, although {elected.Winner} had received WAL up to {gap.Elected.End.Lsn}.");
+            }
+        }
+        // Earlier versions promoted without a check, so the difference may be more than an incomplete record.
+        bool isUnchecked = elected is { ChecksWal: false, Follows: false, ForkLsn: null } && loss.Set.Leader is not null
+            && elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner)?.Timeline
+                == promotion?.ParentTimeline;
+        return isUnchecked && promotion is { ForkLsn: { IsValid: true } fork } && fork < had
+            ? new(LossKind.Possible, Lsn.Lag(fork, last), last, fork, 0,
+                $"Possible data loss: {elected.Winner} was elected with WAL up to {had}, "
+                + $"but its promotion ended at {fork}. Commits are missing, unless the rest was one incomplete record.")
+            : null;
+    }
+
+    private static LossVerdict NotPromoted(PrimaryLoss loss) =>
+        Nothing(LossKind.NotApplicable, $"Not known until a member is promoted: {loss.Reach}.")
+            with { LeaderLsn = loss.Opening.LastLeaderLsn };
 
     /// <summary>The verdict on a major upgrade or its rollback, across which WAL positions cannot be compared; null for any other change.</summary>
     public static LossVerdict? OfVersionChange(UpgradeCommitted? upgrade, UpgradeRolledBack? rollback) =>

@@ -21,7 +21,7 @@ internal static class MemoryUpdate
         {
             Lease = OfLease(known.Lease, world, lease),
             Actions = known.Actions.Observe(world, arming),
-            Replication = known.Replication.Observe(world, server, missing),
+            Replication = known.Replication.Observe(world, server, missing, known.Actions.Last?.EndedMs),
             Slots = OfSlots(known.Slots, world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, lookedMs, world.Sync.Contacts),
             // A primary reaches its standbys, which says nothing of a primary.

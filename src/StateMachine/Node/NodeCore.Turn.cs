@@ -169,9 +169,13 @@ public sealed partial class NodeCore
         SyncDuty duty = SyncKeeper.Next(view, seen.Postgres.LookedMs, seen.Raft.UnderWay);
         if (duty.Command is { } command) outbox.Post(command);
         if (SyncKeeper.BlockedNews(view, duty.Progress) is { } news) outbox.Post(news);
+        foreach (RecordConnection check in ConnectionRules.Due(view)) outbox.Post(check);
+        if (ConnectionAnswers.Due(view) is { } answer) outbox.Post(answer);
         if (duty.Names is { } names && !effects.Any(static effect => effect is SetNames)) effects = effects.Add(names);
         SyncMemory memory = outbox.State.Sync.After(decision, view);
         if (duty.Progress != memory.Progress) memory = memory with { Progress = duty.Progress };
+        if (ConnectionRules.IsChecking(view) is var isChecking && isChecking != memory.IsChecking)
+            memory = memory with { IsChecking = isChecking };
         foreach (Proposal proposal in outbox.Proposals)
         {
             if (proposal.Command is not SetSyncState set) continue;
@@ -241,7 +245,7 @@ public sealed partial class NodeCore
             && view.Observed.Raft.Timers.VacancyAtMs + YieldRules.YieldMs is var starts && starts > now) At(starts);
         if (next.Slots.ClaimsCopyTurn != view.Memory.Slots.ClaimsCopyTurn) At(now);
         if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
-        if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
+        if (next.Sync.IsChanging || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.
         if (!seen.Sync.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Pledges.Contact));
         if (PledgeRules.NextCheckMs(view) is { } check) At(check);

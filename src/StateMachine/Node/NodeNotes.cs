@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
 
 namespace Patroni.Raft.StateMachine.Node;
 
@@ -24,6 +25,7 @@ internal static class NodeNotes
             decision.IsTrouble ? new(decision.Rule.Id, decision.Reason) : null,
             NodeFailures.Failure(view),
             LongStart(view),
+            .. ConnectionRules.Problems(view),
             FailedNames(view),
         ]);
         return found.IsEmpty && view.IsBusy ? before : found;

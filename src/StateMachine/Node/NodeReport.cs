@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Space;
 using Patroni.Raft.StateMachine.Stalls;
@@ -44,6 +45,7 @@ internal static class NodeReport
                 known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
                 UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world),
                 CollationRules.Problem(world.State, world.Self, world.Postgres.Collations),
+                RecoveryTargetRules.Problem(world),
                 world.State.Leader == world.Self ? ProxyRules.Problem(world.State) : null,
                 .. RehearsalRules.Problems(world.Postgres.Rehearsals.Failures)]);
         return PlannedStops.Announce(world.Report, world, known) with

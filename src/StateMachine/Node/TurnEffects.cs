@@ -14,6 +14,7 @@ using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Space;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Node;
@@ -83,6 +84,7 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
         effects.Add(new ProbeLeader(StallRules.TargetOf(View.Observed)));
         if (View.StateIsCurrent && RestoreCommandRules.ProbeDue(View) is { } file) effects.Add(new ProbeArchive(file, RestoreCommandRules.ProbeLimitMs));
         if (RemoteSlotRules.NeedsLook(View)) effects.Add(new LookAtRemoteSlots());
+        if (ConnectionRules.NeedsWal(View)) effects.Add(new AdvanceWal());
         if (NeedsLook()) effects.Add(new LookAgain());
     }
 
@@ -90,7 +92,7 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
     {
         long lookedMs = View.Observed.Postgres.LookedMs;
         return ElectionDecisions.NeedsLook(View) || StallRules.NeedsLook(View, lookedMs) || RoutineProposals.NeedsLook(View, lookedMs)
-            || ArchiveFailoverDecisions.NeedsLook(View)
+            || ArchiveFailoverDecisions.NeedsLook(View) || ConnectionAnswers.NeedsLook(View)
             || (View.Memory.Task is { IsOpen: true, Task.Kind: TaskKind.Verify or TaskKind.FetchManifest } && View.NowMs - lookedMs >= OperationRules.LookMs);
     }
 }

@@ -85,3 +85,8 @@ public sealed record SuspendRestore(bool IsSuspended) : Upkeep;
 
 /// <summary>Ask a remote server for <see cref="Observations.RemoteSlots"/>, beside everything else.</summary>
 public sealed record LookAtRemoteSlots : Upkeep;
+
+/// <summary>
+/// Write and flush a WAL record on the primary, so that a new replication connection has something to confirm.
+/// </summary>
+public sealed record AdvanceWal : Upkeep;

@@ -33,6 +33,11 @@ public sealed record RecoveryView
 
     /// <summary>Whether <c>pg_wal</c> has the history file of a later timeline than the data's, and no WAL of any later timeline.</summary>
     public bool HasStrayHistory { get; init; }
+
+    /// <summary>
+    /// What this look found in the WAL files; null if it has not read them. See <see cref="Effects.ReadWal"/>.
+    /// </summary>
+    public ReadableWal? Readable { get; init; }
 }
 
 /// <summary>The end of the last WAL record with a valid checksum in <c>pg_wal</c>. A promotion replays all WAL up to it, or fails.</summary>
@@ -40,3 +45,18 @@ public sealed record RecoveryView
 /// <param name="Lsn">The position.</param>
 /// <param name="History">The history of the timeline, oldest first.</param>
 public sealed record LocalWalEnd(TimelineId Timeline, Lsn<ProvenEnd> Lsn, ImmutableArray<TimelineFork> History);
+
+/// <summary>How far recovery can get with the files in <c>pg_wal</c>, from the position that it has reached.</summary>
+/// <param name="Timeline">The timeline of the file with the last complete record.</param>
+/// <param name="End">The end of that record.</param>
+/// <param name="NextRecordEnd">
+/// Where the following, incomplete record would end according to its header; null without a valid header.
+/// </param>
+public sealed record ReadableWal(TimelineId Timeline, Lsn End, Lsn? NextRecordEnd)
+{
+    /// <summary>Why the files could not be read, in which case the other values mean nothing; otherwise null.</summary>
+    public string? Failure { get; init; }
+
+    /// <summary>Whether the files hold every complete record up to a received position.</summary>
+    public bool Reaches(Lsn received) => End >= received || NextRecordEnd > received;
+}

@@ -100,6 +100,12 @@ public sealed record StandbyServer(
     /// <summary>Whether it waits with every commit before it applies it (recovery_min_apply_delay).</summary>
     public bool AppliesLate { get; init; }
 
+    /// <summary>
+    /// The name of the recovery target parameter that is in effect, such as <c>recovery_target_name</c>; empty if there
+    /// is none.
+    /// </summary>
+    public string RecoveryTarget { get; init; } = "";
+
     /// <summary>How far it has WAL for certain, flushed here or replayed.</summary>
     public Lsn ReachedLsn => Lsn.Max(EndOfWal, ReplayLsn);
 

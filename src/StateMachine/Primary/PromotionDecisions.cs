@@ -27,6 +27,7 @@ internal static class PromotionDecisions
     internal static Decision WhenElected(NodeView view, LeaderLease lease)
     {
         bool created = view.State.Lineage.IsEmpty && view.Data is PresentData { IsStandby: false };
+        if (PromotionChecks.GiveUp(view, lease) is { } gap) return gap;
         if ((RecoveryDecisions.ResumeArchive(view, null) ?? RecoveryDecisions.BypassArchive(view, null)) is { } archive) return archive;
         switch (view.Server)
         {
@@ -50,6 +51,8 @@ internal static class PromotionDecisions
                 return restart;
             case StandbyServer behind when CatchUpRules.Decide(view, behind) is { } step:
                 return step;
+            case StandbyServer winner when PromotionChecks.BeforeOrder(view, lease, winner.Timeline) is { } check:
+                return check;
             case StandbyServer late when ApplyFirst(view, late) is { } before:
                 return before;
             case StandbyServer when SyncDecisions.PrepareSynchronous(view, lease) is { } first:
@@ -58,14 +61,15 @@ internal static class PromotionDecisions
                 return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}",
                     new RunAction(new PromoteAction(lease.Epoch) { Skips = TimelineRules.Skipped(view.Observed, new(standby.Timeline, standby.ReachedLsn)) }));
             case PrimaryServer primary:
-                return ReportPromotion(view, lease, primary);
+                return PromotionChecks.AfterPromotion(view, lease, primary) ?? ReportPromotion(view, lease, primary);
             // After a crash during the catch-up, a promotion without SQL needs a server that receives nothing.
             case ServerStarting { Recovery.IsIdle: true } when !view.IsDetached && !IsPromotedHere(view)
                 && CatchUpRules.Source(view.State) is not null && !RetryRules.TooSoon(view, ActionKind.Restart):
                 return Decision.Do(NodeRule.LeaderCatchUp, "restarting PostgreSQL without an upstream before the promotion",
                     new RunAction(new RestartAction(null, null)));
             case ServerStarting when !IsPromotedHere(view) && RecoveryDecisions.EndWithoutSql(view) is { } end:
-                return StayOnTimeline(view, end.Timeline) ?? PromoteWithoutSql(view, lease, end);
+                return StayOnTimeline(view, end.Timeline) ?? PromotionChecks.BeforeOrder(view, lease, end.Timeline)
+                    ?? PromoteWithoutSql(view, lease, end);
             case ServerStarting { Recovery.RestoreBusyMs: 0 } starting when LeaderDecisions.IsOverdue(view, starting.SinceMs):
                 return LeaderDecisions.GiveUpStart(view, LeaderDecisions.NotStarted(view));
             // A promotion that cannot be reported makes nobody a primary.

@@ -96,6 +96,12 @@ public sealed class NodeRule
     internal static readonly NodeRule ElectionLookAgain = new("election.look-again", RuleKind.Dependent);
     internal static readonly NodeRule ElectionStood = new("election.stood", RuleKind.Dependent);
     internal static readonly NodeRule FollowFormerGeneration = new("follow.former-generation", RuleKind.Dependent);
+    internal static readonly NodeRule FollowReadWal = new("follow.read-wal", RuleKind.Dependent);
+    internal static readonly NodeRule FollowReplayFirst = new("follow.replay-first", RuleKind.Dependent);
+    internal static readonly NodeRule FollowWalGap = new("follow.wal-gap", RuleKind.Dependent);
+    internal static readonly NodeRule FollowRecoveryTarget = new("follow.recovery-target", RuleKind.Dependent);
+    internal static readonly NodeRule ElectionReadWal = new("election.read-wal", RuleKind.Dependent);
+    internal static readonly NodeRule LeaderReadWal = new("leader.read-wal", RuleKind.Dependent);
     internal static readonly NodeRule FollowWait = new("follow.wait", RuleKind.Dependent);
     internal static readonly NodeRule InitAdoptOther = new("init.adopt-other", RuleKind.Dependent);
     internal static readonly NodeRule InitDirectory = new("init.directory", RuleKind.Dependent);
@@ -121,6 +127,10 @@ public sealed class NodeRule
     internal static readonly NodeRule DiskEnd = new("disk.end", RuleKind.Routine);
     internal static readonly NodeRule DiskFence = new("disk.fence", RuleKind.Routine);
     internal static readonly NodeRule DiskStop = new("disk.stop", RuleKind.Routine);
+    internal static readonly NodeRule ElectionAnswerFirst = new("election.answer-first", RuleKind.Dependent);
+    internal static readonly NodeRule ElectionRecoveryTarget = new("election.recovery-target", RuleKind.Routine);
+    internal static readonly NodeRule LeaderRecoveryTarget = new("leader.recovery-target", RuleKind.Routine);
+    internal static readonly NodeRule LeaderWalGap = new("leader.wal-gap", RuleKind.Routine);
     internal static readonly NodeRule ElectionDecline = new("election.decline", RuleKind.Routine);
     internal static readonly NodeRule ElectionDetach = new("election.detach", RuleKind.Routine);
     internal static readonly NodeRule ElectionEndUnknown = new("election.end-unknown", RuleKind.Routine);

@@ -72,6 +72,12 @@ internal static class Why
     public static readonly Plain Paused = new("election.paused",
         "the cluster is paused, so only 'patroni-raft failover --candidate NODE' can promote a member");
     public static readonly With<int> NoFailover = new("election.nofailover", "failover_priority is {0}");
+    public static readonly With<Lsn, Lsn> WalGap = new("election.wal-gap",
+        "its WAL files end at {0}, although it had received WAL up to {1}; a file in pg_wal was replaced, damaged or removed");
+    public static readonly Plain RecoveryTarget = new("election.recovery-target",
+        "it runs with a recovery target, and is restarted without the target only if no other member can be elected");
+    public static readonly With<int, int> EvidenceLater = new("evidence.later",
+        "The checks of connections and of WAL files need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
     public static readonly Plain OutsideTopology = new("election.failsafe",
         "not a member of the last recorded failsafe topology, so the old primary could still be accepting writes");
     public static readonly With<NodeName> NotSynchronous = new("election.not-synchronous",

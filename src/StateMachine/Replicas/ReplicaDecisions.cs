@@ -183,6 +183,7 @@ internal static class ReplicaDecisions
                 $"this member has WAL of timeline {WalOrigin.NewestTimeline(view.Data, view.Server)}, but the cluster's latest recorded timeline is {led.Promotion.Timeline}. PostgreSQL "
                     + "stays stopped until that promotion is recorded; if no member was promoted, reinitialize this member");
         NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
+        if (upstream is not null && ForkRules.BeforeStart(view, data) is { } first) return first;
         return Decision.Do(NodeRule.FollowStart, upstream is { } source ? $"starting as a replica of {source}" : "starting as a replica that restores WAL from the archive",
             new RunAction(new StartStandbyAction(upstream) { Mark = FollowMark.Of(led.Promotion, view.State) }));
     }
@@ -215,6 +216,7 @@ internal static class ReplicaDecisions
                 return CommonDecisions.Detach(NodeRule.FollowDetachFirst,
                     $"disconnecting replication to check the local WAL before following {led.Lease.Holder} in epoch {latest.Epoch}; this replica last followed epoch "
                         + $"{former.Epoch}");
+            if (upstream is not null && ForkRules.BeforeRepoint(view, standby) is { } first) return first;
             if (standby.Upstream == upstream) return Decision.Do(NodeRule.FollowMark, $"following {followed}; recording the leader's epoch and timeline in the data directory", Repoint());
             Decision repoint = Decision.Do(NodeRule.FollowRepoint, $"changing the upstream to {followed}", Repoint());
             // From the primary to another standby (replicatefrom): nothing that it receives meanwhile is in doubt.
@@ -222,7 +224,8 @@ internal static class ReplicaDecisions
         }
         if (WalOrigin.GrowsOld(view.State, view.Observed.Directory.FollowMark!) && !RetryRules.TooSoon(view, ActionKind.Follow))
             return Decision.Do(NodeRule.FollowMark, $"following {followed}; refreshing the marker file patroni.raft.following", Repoint());
-        return RecoveryDecisions.WhenRestoreHangs(view, upstream) ?? Follows(view, led, standby, upstream);
+        return RecoveryDecisions.WhenRestoreHangs(view, upstream) ?? StuckReceiverRules.Decide(view, standby)
+            ?? Follows(view, led, standby, upstream);
 
         RunAction Repoint() => new(new FollowAction(upstream) { Mark = FollowMark.Of(latest, view.State) });
     }

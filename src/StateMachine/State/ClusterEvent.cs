@@ -49,6 +49,7 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(ClusterWiped), "cluster_wiped")]
 [JsonDerivedType(typeof(GuardFenced), "guard_fenced")]
 [JsonDerivedType(typeof(WalDiscarded), "wal_discarded")]
+[JsonDerivedType(typeof(WalGapFound), "wal_gap_found")]
 [JsonDerivedType(typeof(MemberSlotReleased), "member_slot_released")]
 [JsonDerivedType(typeof(SlotEnded), "slot_ended")]
 [JsonDerivedType(typeof(StandbyPledged), "standby_pledged")]
@@ -175,6 +176,10 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
     /// <summary>The candidate from which the winner tries to fetch more WAL before its promotion. Left out if there is none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public NodeName? WalSource { get; init; }
+
+    /// <summary>Whether the winner checks its WAL files before its promotion. Left out if it does not.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool ChecksWal { get; init; }
 
     /// <summary>Registered nodes with data that had not answered, by name.</summary>
     public ImmutableArray<NodeName> Unanswered { get; init; } = [];
@@ -347,6 +352,11 @@ public sealed record GuardFenced(NodeName Node, FenceFacts Fence) : ClusterEvent
 /// <param name="Node">The member.</param>
 /// <param name="Wal">What it found and saved.</param>
 public sealed record WalDiscarded(NodeName Node, DiscardedWal Wal) : ClusterEvent;
+
+/// <summary>The winner of an election lacks WAL that it was elected with. From feature level 10 on.</summary>
+/// <param name="Node">The winner.</param>
+/// <param name="Gap">The missing WAL.</param>
+public sealed record WalGapFound(NodeName Node, WalGap Gap) : ClusterEvent;
 
 /// <summary>An operator took a node into maintenance, or fenced it.</summary>
 /// <param name="Node">The node.</param>

@@ -143,6 +143,13 @@ public sealed record LeaderLease(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public TimelineId? SupersedingTimeline { get; init; }
 
+    /// <summary>
+    /// The WAL that the winner's promotion must keep, until that promotion is recorded. Never set below feature level
+    /// 10.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ElectedWal? ElectedWal { get; init; }
+
     /// <summary>Log index of the last sign of life of the holder: pledges that name an earlier one do not count.</summary>
     [JsonIgnore] public long LastSignIndex => Math.Max(LastRenewalIndex, WithdrawnIndex);
 }

@@ -54,6 +54,19 @@ public sealed record Member(NodeName Name, MemberPresence Presence, MemberReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Incarnation? Reclones { get; init; }
 
+    /// <summary>
+    /// The primary's latest check of the connections with this member's name. Never set below feature level 10.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ConnectionCheck? Connection { get; init; }
+
+    /// <summary>
+    /// The WAL that this member lacked as a winner, until the next recorded promotion. Never set below feature level
+    /// 10.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public WalGap? WalGap { get; init; }
+
     /// <summary>Whether an operator wants nobody to rely on it: neither clients nor commits.</summary>
     [JsonIgnore] public bool IsSetAside => Maintenance is not null || Fence is not null;
 

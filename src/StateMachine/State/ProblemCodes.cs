@@ -63,6 +63,17 @@ public static class ProblemCodes
     public const string Disk = "disk.trouble";
     /// <summary>The volume of the data or the WAL is nearly or completely full, and works otherwise.</summary>
     public const string DiskLow = "disk.low";
+    /// <summary>Another server or tool replicates under the name of a member.</summary>
+    public const string ForeignConnection = "sync.foreign-connection";
+    /// <summary>
+    /// A connection confirms commits under the name of a member, and that member's agent has not shown that it is its
+    /// own.
+    /// </summary>
+    public const string UncheckedConnection = "sync.unchecked-connection";
+    /// <summary>A standby runs with a recovery target.</summary>
+    public const string RecoveryTarget = "replication.recovery-target";
+    /// <summary>A standby's <c>restore_command</c> can deliver an incomplete WAL segment.</summary>
+    public const string PartialRestore = "archive.partial-restore";
     /// <summary>The node waits for its Raft group to form, or to be added to it.</summary>
     public const string GroupWait = "raft.waiting";
     /// <summary>A tablespace is inside the data directory, so clones and backups fail.</summary>

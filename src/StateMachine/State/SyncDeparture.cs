@@ -39,6 +39,10 @@ public enum SyncReason
     Drained,
     /// <summary><c>synchronous_cross_site</c> excludes its site, or prefers another site. Needs feature level 8.</summary>
     Site,
+    /// <summary>Another server or tool has confirmed WAL under its name. Needs feature level 10.</summary>
+    ForeignConnection,
+    /// <summary>Its agent has not shown that the connection with its name is its own. Needs feature level 10.</summary>
+    UncheckedConnection,
 }
 
 /// <summary>A standby that leaves the synchronous set.</summary>

@@ -31,6 +31,10 @@ public readonly record struct VerdictRule(string Id)
     public static readonly VerdictRule Reverted = new("election.reverted");
     /// <summary>The last primary was restored by hand, and an operator has to name the next primary.</summary>
     public static readonly VerdictRule Restored = new("election.restored");
+    /// <summary>Its WAL files lack records that it was elected with before.</summary>
+    public static readonly VerdictRule WalGap = new("election.wal-gap");
+    /// <summary>It runs with a recovery target.</summary>
+    public static readonly VerdictRule RecoveryTarget = new("election.recovery-target");
     /// <summary>Too few of the synchronous set answered without being ahead of it.</summary>
     public static readonly VerdictRule NoQuorum = new("election.no-quorum");
     /// <summary>Its WAL does not grow out of the cluster's.</summary>

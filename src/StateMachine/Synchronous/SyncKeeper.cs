@@ -44,9 +44,14 @@ public static class SyncKeeper
     {
         ImmutableSortedDictionary<NodeName, long> absent = AbsentSince(world, memory);
         ImmutableSortedDictionary<NodeName, StandbyPulse> pulses = StandbyPulse.Observe(memory.Pulses, world, lookedMs, contacts);
-        return ReferenceEquals(absent, memory.AbsentSince) && ReferenceEquals(pulses, memory.Pulses)
-            ? memory
-            : memory with { AbsentSince = absent, Pulses = pulses };
+        long asked = world.State.Members.GetValueOrDefault(world.Self)?.Connection?.Index ?? 0;
+        return memory with
+        {
+            AbsentSince = absent,
+            Pulses = pulses,
+            Connections = ConnectionTracker.Observe(memory.Connections, world),
+            Asked = asked == memory.Asked.Index ? memory.Asked : (asked, world.NowMs),
+        };
     }
 
     private static ImmutableSortedDictionary<NodeName, long> AbsentSince(NodeObservation world, SyncMemory memory)
@@ -158,8 +163,9 @@ public static class SyncKeeper
             IsProven = proof is not null,
             // What was proven in recovery, or under an earlier leadership, says nothing of what this one acknowledges.
             Witnessed = proof is { Position.IsValid: true } && proof.Epoch == epoch ? proof.Witnessed : [],
-            Passed = proof is null ? [] : Flushed(server, wanted, proof.Position),
+            Passed = proof is null ? [] : Flushed(view, server, wanted, proof.Position),
             Wanted = wanted,
+            Foreign = ConnectionRules.Foreign(view),
             Count = settings.SynchronousNodeCount,
             IsStrict = settings.SynchronousModeStrict,
         });
@@ -184,8 +190,12 @@ public static class SyncKeeper
         view.State.FeatureLevel < FeatureLevels.SyncReasonsLevel ? []
         : [.. view.State.Sync.Standbys.Except(staying).Select(member => new SyncDeparture(member.Node, SyncPolicy.WhyNotChosen(view, server, member)))];
 
-    private static ImmutableArray<SyncMember> Flushed(PrimaryServer server, ImmutableArray<SyncMember> members, Lsn position) =>
-        [.. members.Where(member => ServerFacts.RowOf(server, member.Node) is { } row && row.FlushLsn >= position)];
+    private static ImmutableArray<SyncMember> Flushed(NodeView view, PrimaryServer server,
+        ImmutableArray<SyncMember> members, Lsn position) =>
+    [
+        .. members.Where(member => ServerFacts.RowOf(server, member.Node) is { } row && row.FlushLsn >= position
+            && ConnectionRules.VerdictOf(view, view.State.Members[member.Node]) == ConnectionVerdict.Own),
+    ];
 
     /// <summary>The mode is configured, and a member runs a program that would not keep to the set.</summary>
     private static SyncProgress ProgressOfUpgrade(NodeView view) =>

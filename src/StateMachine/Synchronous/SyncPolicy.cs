@@ -61,7 +61,8 @@ public static class SyncPolicy
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == view.Self) continue;
-            SyncReason? unable = Fitness.WhyUnable(member) ?? (HasNamesake(view, member.Name) ? SyncReason.AmbiguousName : null);
+            SyncReason? unable = Fitness.WhyUnable(member)
+                ?? (HasNamesake(view, member.Name) ? SyncReason.AmbiguousName : WhyUnproven(view, member));
             if (unable is null && CandidateOf(view, server, member, absentSince) is { } candidate) able.Add(candidate);
             else passedOver?.Add(member.Name, unable ?? WhyNotHeard(view, server, member.Name));
         }
@@ -114,6 +115,15 @@ public static class SyncPolicy
         IEnumerable<Member> chosen = able.Select(static one => one.Member).Take(most);
         return [.. chosen.OrderBy(static member => member.Name).Select(static member => new SyncMember(member.Name, member.Report.Incarnation))];
     }
+
+    /// <summary>A member enters the set only through a connection that is proven to be its own.</summary>
+    private static SyncReason? WhyUnproven(NodeView view, Member member) => ConnectionRules.VerdictOf(view, member) switch
+    {
+        ConnectionVerdict.Own => null,
+        ConnectionVerdict.Foreign => SyncReason.ForeignConnection,
+        ConnectionVerdict.Unchecked when view.State.Sync.Contains(member.Name, member.Report.Incarnation) => null,
+        _ => SyncReason.UncheckedConnection,
+    };
 
     /// <summary>Whether another standby could confirm commits in this member's place. Even a single connection of that name could be either of them.</summary>
     private static bool HasNamesake(NodeView view, NodeName name) =>

@@ -27,4 +27,6 @@ internal enum CommandTag : byte
     SetArchiveState = 160, ReportPromotedWithHistory, RegisterPeerWithSite, RecordBackup,
     // Kinds of feature level 9.
     ReportWitness = 176, SetProxy, RemoveProxy,
+    // Kinds of feature level 10.
+    RecordConnection = 192, AnswerConnection, ReportWalGap,
 }

@@ -4,7 +4,7 @@ namespace Patroni.Raft.StateMachine.Values;
 public static class FeatureLevels
 {
     /// <summary>Highest feature level this program understands; members report it, Apply never compares with it, or versions would disagree.</summary>
-    public const int SupportedFeatureLevel = 9;
+    public const int SupportedFeatureLevel = 10;
 
     /// <summary>The feature level from which the log knows <see cref="Commands.ReportFenced"/>.</summary>
     public const int FencesReportedLevel = 2;
@@ -115,4 +115,9 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which a member with a full disk keeps its WAL backlog, and an operator can discard unarchived WAL.</summary>
     public const int FullDiskLevel = 9;
+
+    /// <summary>
+    /// The feature level from which the primary checks who confirms commits, and a winner checks its WAL files.
+    /// </summary>
+    public const int EvidenceLevel = 10;
 }

@@ -311,7 +311,12 @@ public sealed class ApplyInvariants
         Vacancy vacancy = before.Vacancy!;
         bool isAhead = (vacancy.RequiredLsn.IsValid && winner.EndOfWal > vacancy.RequiredLsn)
             || vacancy.Stands.Values.Any(other => before.Sync.Covers(other.Node, other.Incarnation) && other.Continuity == DataContinuity.Restarted
-                && other.EndOfWal < winner.EndOfWal);
+                && other.EndOfWal < winner.EndOfWal)
+            // Or all WAL with which the previous winner was elected, if that one has acknowledged nothing.
+            || (vacancy.FormerHolder is { } former
+                && before.Members.GetValueOrDefault(former)?.WalGap is { MayHaveCommitted: false } gap
+                && gap.Epoch == vacancy.FormerEpoch && gap.Elected.IsPromised
+                && winner.Timeline == gap.Elected.End.Timeline && winner.EndOfWal >= gap.Elected.End.Lsn);
         Assert.True(isCovered || isAhead || (isLossAccepted && candidate == winner.Node), $"{winner} may miss commits of {before.Sync}");
         Assert.True(after.Leader == winner.Node && after.LeaderIncarnation == winner.Incarnation, $"{after} is not that of {winner}");
         if (before.FeatureLevel < FeatureLevels.SynchronousLevel || !isCovered)

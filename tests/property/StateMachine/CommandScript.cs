@@ -160,7 +160,22 @@ public sealed class ScriptPlayer
         : State.FeatureLevel >= FeatureLevels.ArchiveLevel && Pick(60) == 0 ? OfArchive()
         : State.FeatureLevel >= FeatureLevels.BackupsLevel && Pick(60) == 0 ? OfBackup()
         : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken()
+        : Pick(State.FeatureLevel >= FeatureLevels.EvidenceLevel ? 12u : 300u) == 0 ? OfEvidence()
         : Pick(State.FeatureLevel >= ProxyRules.Level ? 30u : 300u) == 0 ? OfSurroundings() : OfLeadership();
+
+    private Command OfEvidence()
+    {
+        NodeName node = AnyNode;
+        Member? member = State.Members.GetValueOrDefault(node);
+        Epoch epoch = State.Lease?.Epoch ?? default;
+        long index = Rarely ? 1 : member?.Connection?.Index ?? 0;
+        if (State.Leadership is Elected) return new ReportWalGap(epoch, new(Pick(2000)), Pick(2) == 0);
+        if (member?.Connection is { IsOpen: true }) return new AnswerConnection(node, index, (ConnectionAnswer)Pick(3));
+        var check = new ConnectionCheck(Pick(2), member?.Report.Incarnation ?? default, (ConnectionVerdict)Pick(4),
+            new(new(1), new(Pick(2000))));
+        return new RecordConnection(epoch, node,
+            check with { IsOpen = Pick(3) > 0, IsNewWal = Pick(2) == 0, Index = index });
+    }
 
     private Command OfSurroundings() => Pick(3) switch
     {

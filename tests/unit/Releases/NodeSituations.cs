@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -13,6 +14,8 @@ internal static class NodeSituations
 {
     private static readonly NodeSnapshot Primary = RecordedCluster.Node(0).Snapshot, Replica = RecordedCluster.Node(1).Snapshot;
     private static readonly DateTimeOffset Time = DateTimeOffset.FromUnixTimeSeconds(1_790_000_000);
+    private static readonly DiskProbeResult Probe =
+        DiskProbeResult.None with { BeganMs = 1, EndedMs = 1, Volumes = (new(1, 2), new(1, 2)) };
     private static readonly ReplicationSlot Slot = new("feed", false, "pgoutput", "postgres", true, new Lsn(1), new Lsn(1), "reserved")
     {
         Xmin = 1, CatalogXmin = 1, SafeWalBytes = 1, InactiveSinceUnixMs = 1, InvalidationReason = "wal_removed",
@@ -65,7 +68,8 @@ internal static class NodeSituations
         }
         return In(state).Select(snapshot => snapshot with
         {
-            Postgres = snapshot.Postgres! with { ReplayTimestamp = Time, AppliesLate = true, Transactions = new(100, "backup", 1, 100) },
+            Postgres = snapshot.Postgres! with { ReplayTimestamp = Time, AppliesLate = true, Transactions = new(100, "backup", 1, 100), Connections = (1, 100) },
+            DataDisk = snapshot.DataDisk.Observe(Probe, 1, 1000),
             Synchronous = new(new(1, 0, "node1", 1, 1), Time, Time) { NotWaiting = ["admin"] },
             Vip = new(["192.0.2.1"], [], 1, "in use"),
             Site = new("streaming", new(1), 1),

@@ -1,9 +1,11 @@
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Failsafe;
+using Patroni.Raft.Cli.Proxies;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
@@ -180,6 +182,16 @@ public sealed class StoredDataTests
         using X509Certificate2 signer = X509Certificate2.CreateFromPem(next.Certificate, next.Key);
         Assert.True(signer.HasPrivateKey);
         Assert.NotEqual(tls.Signer, next);
+    }
+
+    [Fact]
+    public void Plan_of_a_proxy_host_is_read_whole()
+    {
+        string[] plans = Directory.GetFiles(Path.Combine(RepositoryFiles.Root, "tests", "releases"),
+            "*" + ProxyPlan.Suffix, SearchOption.AllDirectories);
+        Assert.NotEmpty(plans);
+        Assert.All(plans, static path => Assert.Empty(Differences(JsonNode.Parse(File.ReadAllText(path)),
+            JsonSerializer.SerializeToNode(ProxyPlan.Load(path)!, ProxyJson.Default.ProxyPlan), path)));
     }
 
     private static async Task<JsonNode> ServedAsync(ClusterState state, string path)

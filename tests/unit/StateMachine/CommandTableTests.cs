@@ -32,6 +32,8 @@ public sealed class CommandTableTests
 
     private static readonly OperationStep Step = new("step", 1000);
 
+    private static readonly ConnectionCheck Check = new(1, new(1), ConnectionVerdict.Own, new(new(1), new(1)));
+
     private static readonly ClusterPhase[] Held = [ClusterPhase.Elected, ClusterPhase.Led];
 
     private static readonly ImmutableSortedDictionary<NodeName, string> Topology = ImmutableSortedDictionary<NodeName, string>.Empty.Add(A, "http://a");
@@ -156,6 +158,12 @@ public sealed class CommandTableTests
             FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(RemoveProxy)] = new(_ => new RemoveProxy("host"),                                                  FeatureLevel,      FeatureLevel,
             FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(RecordConnection)] = new(c => new RecordConnection(Epoch(c), B, Check),                            FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(AnswerConnection)] = new(_ => new AnswerConnection(B, 1, ConnectionAnswer.Has),                    FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(ReportWalGap)] = new(c => new ReportWalGap(Epoch(c), new(1), false),                               FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
             Accepted,          IllegalTransition, IllegalTransition),
     };
@@ -208,6 +216,8 @@ public sealed class CommandTableTests
         (c => new SetArchiveState(c.Upgraded().State.AppliedIndex, null), StaleVersion, Held),
         (c => new RecordBackup(c.Upgraded().Accept(new PatchConfig("""{"backup": {"command": "tool"}}""", 0)).Index - 1, new(default, default, B, default)),
             StaleVersion, Held),
+        (c => new RecordConnection(Before(c.Upgraded()), B, Check), StaleEpoch, Held),
+        (c => new ReportWalGap(Before(c.Upgraded()), new(1), false), StaleEpoch, Held),
         (c => Upgrade(Before(c)), StaleEpoch, [ClusterPhase.Led]),
         (c => new RaiseGeneration(c.State.Generation, ""), StaleVersion, Enum.GetValues<ClusterPhase>()),
     ];

@@ -268,6 +268,7 @@ public sealed class CrossSiteTests
         TestCluster cluster = TestCluster.Led(["a", .. standbys]);
         foreach (string name in standbys.Prepend("a")) Report(cluster, name, name == "x" ? "{}" : $$"""{"$site":"{{name[0]}}"}""");
         cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
+        cluster.WithOwnConnections();
         cluster.Accept(new ReplaceConfig(configuration, 0));
         return cluster;
     }

@@ -64,6 +64,7 @@ public sealed class FollowMarkTests
         // The control file lags behind what arrived.
         .WithData(new PresentData(Data("c"), SystemIdentifier, new(2), true, false, new(1400)) { History = [Fork(1, 1000)], NewestWal = new(newestWal) })
         .WithFollowMark(followed)
+        .WithReadableWal(2, 1400)
         .WithReport(Report("c", 2));
 
     private NodeView Running(FollowMark? followed, NodeName? upstream, bool streams, uint timeline = 2) => Stopped(followed, 0)

@@ -282,6 +282,12 @@ internal static class NodeViews
     public static NodeView WithStateIsCurrent(this NodeView view, bool value) =>
         view with { Observed = view.Observed with { StateIsCurrent = value } };
 
+    public static NodeView WithReadableWal(this NodeView view, uint timeline, ulong end) =>
+        view.WithReading(new(new(new(timeline), new(end), null), default, view.NowMs, view.NowMs, view.NowMs));
+
+    public static NodeView WithReading(this NodeView view, WalReading? value) =>
+        view with { Memory = view.Memory with { Replication = view.Memory.Replication with { Reading = value } } };
+
     public static NodeView WithSync(this NodeView view, SyncMemory value) =>
         view with { Memory = view.Memory with { Sync = value } };
 

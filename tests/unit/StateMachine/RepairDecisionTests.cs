@@ -114,7 +114,8 @@ public sealed class RepairDecisionTests
         Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(view.WithFollowMark(former)), "follow.stuck"));
         Assert.Equal(
             B, Assert.IsType<StartStandbyAction>(
-                Runs(NodeDecisions.Decide(view.WithFollowMark(former).WithServer(new ServerStopped())), "follow.start")).Upstream);
+                Runs(NodeDecisions.Decide(view.WithFollowMark(former).WithServer(new ServerStopped()).WithReadableWal(1,
+                    1000)), "follow.start")).Upstream);
         Assert.Equal("follow.start-overdue", NodeDecisions.Decide(view).Rule);
     }
 

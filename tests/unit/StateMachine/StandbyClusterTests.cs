@@ -48,6 +48,8 @@ public sealed class StandbyClusterTests
         .WithNowMs(Now)
         .WithUnixNowMs(2_000_000_000_000)
         .WithMayBeWritable(server is PrimaryServer)
+        .WithReading(data is PresentData held ? new(new(held.Timeline, held.ControlLsn, null), default, Now, Now,
+            Now) : null)
         .WithIsManaged(true)
         .WithLease(cluster.State.Leader == node ? new(cluster.Lease.Epoch, Now + 5000, false) : null)
         .WithRenewedEpoch(cluster.State.Leader == node && cluster.Lease.OwnRenewal ? cluster.Lease.Epoch : default);

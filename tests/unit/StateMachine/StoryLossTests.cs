@@ -48,6 +48,8 @@ public sealed class StoryLossTests
         TestCluster cluster = Lost(1, "b", "c");
         cluster.Accept(cluster.Stand("c", 900));
         cluster.Accept(cluster.Stand("b", 1000));
+        Assert.Equal(LossKind.NotApplicable, Loss(cluster).Kind);
+        cluster.Promote(2, 1, 1000);
         Assert.Equal(LossKind.NothingAcknowledged, Loss(cluster).Kind);
         Assert.True(Loss(cluster).CancelledCommitsAtRisk);
         Assert.Contains("1 of a, c to confirm having no newer WAL. Confirmed by: c (WAL up to 0/384).", Loss(cluster).Sentence);
@@ -129,6 +131,7 @@ public sealed class StoryLossTests
         if (wasAlone) cluster.Accept(cluster.Sync(0));
         cluster.Expire();
         Force(cluster, "c", 1000);
+        cluster.Promote(2, 1, 1000);
         Assert.Equal(kind, Loss(cluster).Kind);
     }
 }

@@ -36,13 +36,19 @@ public sealed class SyncEventTests
     private static (string Rule, string Sentence) Told(TestCluster cluster) =>
         (cluster.Last.Events[^1].Rule, EventSentences.Of(cluster.Last.Events[^1].Event));
 
-    public static TheoryData<SyncReason> Reasons => [.. Enum.GetValues<SyncReason>().Except([SyncReason.Promotion, SyncReason.Removed, SyncReason.Site])];
+    /// <summary>The other reasons do not come from the primary's choice, or have tests of their own.</summary>
+    public static TheoryData<SyncReason> Reasons =>
+    [
+        .. Enum.GetValues<SyncReason>().Except(
+            [SyncReason.Promotion, SyncReason.Removed, SyncReason.Site, SyncReason.ForeignConnection,
+                SyncReason.UncheckedConnection]),
+    ];
 
     [Theory]
     [MemberData(nameof(Reasons))]
     public void Whoever_leaves_the_set_does_so_for_a_reason_that_the_history_keeps(SyncReason reason)
     {
-        TestCluster cluster = Cluster(On);
+        TestCluster cluster = Cluster(On).WithOwnConnections();
         MemberReport report = cluster.State.Members[B].Report;
         cluster.Accept(reason switch
         {

@@ -84,7 +84,7 @@ public sealed class SyncKeeperTests
     public void A_standby_with_a_long_name_enters_the_set_under_its_member_name()
     {
         NodeName name = new(new string('x', 68));
-        TestCluster cluster = TestCluster.LedWith("""{"synchronous_mode":true}""", "a", name.Value).Upgraded();
+        TestCluster cluster = TestCluster.LedWith("""{"synchronous_mode":true}""", "a", name.Value).Upgraded().WithOwnConnections();
         cluster.Accept(cluster.Sync(0));
         ConnectedStandby row = Row(ApplicationNames.Of(name)[..63], 2000);
 

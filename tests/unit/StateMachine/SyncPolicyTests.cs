@@ -18,7 +18,8 @@ public sealed class SyncPolicyTests
     private static readonly NodeName A = new("a"), B = new("b"), C = new("c");
 
     /// <summary>a leads b, c and d.</summary>
-    private static TestCluster Cluster(string configuration) => TestCluster.LedWith(configuration, "a", "b", "c", "d").Upgraded();
+    private static TestCluster Cluster(string configuration) =>
+        TestCluster.LedWith(configuration, "a", "b", "c", "d").Upgraded().WithOwnConnections();
 
     private static void Tell(TestCluster cluster, string name, Func<MemberReport, MemberReport> change) =>
         cluster.Accept(new TouchMember(new(name), change(cluster.State.Members[new(name)].Report)));
@@ -59,9 +60,10 @@ public sealed class SyncPolicyTests
     public void Standbys_whose_names_differ_only_in_case_are_not_chosen_even_if_only_one_is_connected()
     {
         const string quorum = """{"synchronous_mode":"quorum"}""";
-        Assert.Equal("c", Chosen(TestCluster.LedWith(quorum, "a", "b", "B", "c").Upgraded(), Row("B"), Row("c")));
+        Assert.Equal("c",
+            Chosen(TestCluster.LedWith(quorum, "a", "b", "B", "c").Upgraded().WithOwnConnections(), Row("B"), Row("c")));
         // The primary does not stream from itself, so its name confuses nothing.
-        Assert.Equal("A", Chosen(TestCluster.LedWith(quorum, "a", "A").Upgraded(), Row("A")));
+        Assert.Equal("A", Chosen(TestCluster.LedWith(quorum, "a", "A").Upgraded().WithOwnConnections(), Row("A")));
     }
 
     /// <summary>Else nobody takes over from a lost primary, although others stream.</summary>
@@ -159,6 +161,8 @@ public sealed class SyncPolicyTests
 
         ImmutableArray<SyncMember> all = [.. cluster.State.Members.Values.Select(static member => new SyncMember(member.Name, member.Report.Incarnation))];
         SyncMemory done = SyncMemory.Empty with { Proof = new(wanted, new(1800), all, cluster.Lease.Epoch) };
+        Assert.Null(Next(done, wanted, null).Command);
+        cluster.WithOwnConnections();
         SetSyncState set = Assert.IsType<SetSyncState>(Next(done, wanted, null).Command);
         Assert.Equal((1, "c d"), (set.Quorum, string.Join(' ', set.Standbys.Select(static member => member.Node.Value))));
     }

@@ -129,6 +129,17 @@ internal sealed class TestCluster
         return this;
     }
 
+    /// <summary>The primary has proven that each other member's one connection is its own.</summary>
+    public TestCluster WithOwnConnections()
+    {
+        foreach (Member member in State.Members.Values.Where(member => member.Name != State.Leader))
+        {
+            var check = new ConnectionCheck(1, member.Report.Incarnation, ConnectionVerdict.Own, new(new(1), new(1000)));
+            Accept(new RecordConnection(Lease.Epoch, member.Name, check with { Index = member.Connection?.Index ?? 0 }));
+        }
+        return this;
+    }
+
     public void Renew(ulong lsn, bool unbounded = false) =>
         Accept(new RenewLeader(Lease.Epoch, Lease.Holder, 10_000, unbounded, new(lsn), []));
 
@@ -169,8 +180,12 @@ internal sealed class TestCluster
         return NodeViews.Of(State, self, server ?? new ServerStopped(), data).WithReport(Report(self.Value));
     }
 
-    /// <summary>The same for the holder of a renewed lease that has five more seconds.</summary>
-    public static NodeView Holding(NodeView view) => view
+    /// <summary>
+    /// The same for the holder of a renewed lease that has five more seconds. A winner has found its WAL files
+    /// complete.
+    /// </summary>
+    public static NodeView Holding(NodeView view) =>
+        (view.State.Lease!.ElectedWal is { End: var end } ? view.WithReadableWal(end.Timeline.Value, end.Lsn.Value) : view)
         .WithLease(new(view.State.Lease!.Epoch, view.NowMs + 5_000, false))
         .WithRenewedEpoch(view.State.Lease.Epoch)
         .WithMayBeWritable(view.Server is not ServerStopped);

@@ -85,6 +85,9 @@ internal static class WaitingCases
     public static readonly Dictionary<string, (string Code, NodeView View)> Reported = new()
     {
         ["action.look-again"] = (Overdue, Follower(Stopped).WithIsOutdated(true)),
+        ["election.answer-first"] = (Overdue, Asked()),
+        ["follow.replay-first"] = (Overdue, Follower(Detached with { EndOfWal = new(5000), AppliesLate = true }, Elect,
+            static cluster => cluster.Promote(2, 1, 1000)).WithReadableWal(1, 5000)),
         ["election.look-again"] = (Overdue, Voter(Detached).WithSeenBeforeVacancy(true)),
         ["election.stood"] = (Overdue, Voter(Detached, static cluster => cluster.Accept(cluster.Stand("b", 1000)))),
         ["follow.former-generation"] = (Overdue, Follower(Detached).In(static state => state with { Generation = state.Generation + 1 })),
@@ -129,6 +132,22 @@ internal static class WaitingCases
 
     private static NodeView Winner(ServerView server, params Action<TestCluster>[] steps) =>
         TestCluster.Holding(View(A, server, [Elect, .. steps]));
+
+    /// <summary>
+    /// The primary was lost just after it had asked this member for the WAL that was confirmed in its name.
+    /// </summary>
+    private static NodeView Asked()
+    {
+        var check = new ConnectionCheck(1, TestCluster.Data("b"), ConnectionVerdict.Unchecked,
+            new(new(1), new(1000))) { IsOpen = true };
+        NodeView view = View(B, Detached,
+        [
+            static cluster => cluster.Accept(cluster.Sync(0, "b")),
+            cluster => cluster.Accept(new RecordConnection(cluster.Lease.Epoch, B, check)),
+            static cluster => cluster.Expire(),
+        ]);
+        return view.WithData((PresentData)view.Data with { WalEnd = check.Confirmed });
+    }
 
     private static NodeView StandbyWinner(ServerView server) => TestCluster.Holding(View(A, server, [Demote]));
 
