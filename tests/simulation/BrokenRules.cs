@@ -28,10 +28,27 @@ internal sealed class BrokenRules(World world, SimNode node)
 
     private ClusterState State => node.State;
 
-    /// <summary>What the node finds on its disk, without the end of its WAL.</summary>
-    public NodeObservation Look(NodeObservation seen) => world.Breaks(Mutation.RevertUnnoticed) && node.Pg.IsReverted && seen.Data is PresentData data
-        ? seen with { Data = data with { WalEnd = null } }
-        : seen;
+    /// <summary>What the node finds, without the fact on which a rule rests.</summary>
+    public NodeObservation Look(NodeObservation seen) => world.Options.Mutation switch
+    {
+        Mutation.RevertUnnoticed when node.Pg.IsReverted && seen.Data is PresentData data =>
+            seen with { Data = data with { WalEnd = null } },
+        Mutation.RecoveryTargetIgnored when seen.Server is StandbyServer held =>
+            seen with { Server = held with { RecoveryTarget = "" } },
+        Mutation.UnreplayedWalIgnored when seen.Server is StandbyServer behind && State.Leadership is Led => seen with
+        {
+            // The unreplayed WAL looks like one incomplete record.
+            Server = behind with
+            {
+                Recovery = behind.Recovery with { Readable = new(behind.Timeline, behind.ReplayLsn, new Lsn(ulong.MaxValue)) },
+            },
+        },
+        _ => seen,
+    };
+
+    private bool TrustsConnections =>
+        world.Options.Mutation
+            is Mutation.ConnectionsTrusted or Mutation.UnreplayedWalIgnored or Mutation.SyncAddBeforeFlush;
 
     /// <summary>What the node knows, without the ground of a rule.</summary>
     public NodeView See(NodeView view)
@@ -50,6 +67,10 @@ internal sealed class BrokenRules(World world, SimNode node)
                         Members = State.Members.SetItem(other.Name, other with { Reclones = null })
                             .SetItem(node.Name, own with { Reclones = node.Pg.Incarnation }),
                     }),
+            _ when TrustsConnections && State.Leadership is Led && State.Leader == node.Name =>
+                view.WithState(State with { FeatureLevel = Math.Min(State.FeatureLevel, FeatureLevels.EvidenceLevel - 1) }),
+            Mutation.WalFilesTrusted when State.Leadership is Elected won =>
+                view.WithState(State with { Leadership = won with { Lease = won.Lease with { ElectedWal = null } } }),
             Mutation.MarkCheckOff => view.WithMark(null),
             // What it was pointed to under the present leadership stays known: else it would be marked anew for ever.
             Mutation.FollowMarkOff when !(State.LatestPromotion is { } latest && view.Observed.Directory.FollowMark?.IsFor(latest) == true) =>
@@ -105,6 +126,9 @@ internal sealed class BrokenRules(World world, SimNode node)
                 };
             case Mutation.ArmedOnlyWhenCurrent when !node.Log.IsCurrent:
                 return Without(output, static effect => effect is SetArming { IsArmed: true });
+            case var _ when TrustsConnections:
+                return Without(output, effect => effect is Proposal { Command: RecordConnection }
+                    || (effect is Proposal { Command: RaiseFeatureLevel } && State.FeatureLevel >= FeatureLevels.EvidenceLevel));
             case Mutation.AbsentMembersKept:
                 return Without(output, static effect => effect is Proposal { Command: ReleaseMemberSlot });
             case Mutation.SyncRemovalReversed:

@@ -47,7 +47,9 @@ internal sealed class CommitLedger(World world)
     private void Release(SimNode node, ClusterState state)
     {
         Wal wal = node.Pg.Wal;
-        long released = node.Pg.Sync.Released([.. world.Nodes.Where(node.Pg.Serves).Select(static standby => (standby.Name, standby.Pg.Wal.Length))]);
+        long released = node.Pg.Sync.Released(
+            [.. world.Nodes.Where(node.Pg.Serves).Select(static standby => (standby.Name, standby.Pg.Wal.Length)),
+                .. world.Copy.Confirms(node)]);
         if (released <= wal.Branch.Fork) return;
         bool isAlone = released == long.MaxValue;
         if (!isAlone) Confirmed++;
@@ -56,7 +58,19 @@ internal sealed class CommitLedger(World world)
             throw new InvariantViolation("k", $"{node.Name} acknowledges {wal} alone, and the mode is strict");
         Wal acknowledged = new Wal(wal.Branch, Math.Min(wal.Length, released)).Whole;
         world.Oracle.CheckSilent(node, acknowledged);
+        if (!isAlone) CheckSecondCopy(node, acknowledged);
         Acknowledge(acknowledged);
+    }
+
+    /// <summary>
+    /// (ack): a commit that has waited for a standby is in the WAL of another member, whatever its connection says.
+    /// </summary>
+    private void CheckSecondCopy(SimNode primary, Wal acknowledged)
+    {
+        if (Acknowledged == acknowledged || world.Copy.IsNew || world.Copy.IsUncheckable) return;
+        if (!world.Nodes.Exists(other =>
+            other != primary && other is { HasPostgres: true, Pg.HasData: true } && acknowledged.IsPrefixOf(other.Pg.Wal)))
+            throw new InvariantViolation("ack", $"{primary.Name} acknowledges {acknowledged}, which no other member has");
     }
 
     private void Acknowledge(Wal wal)

@@ -63,7 +63,9 @@ internal sealed class DataOracle(World world)
     private void CheckExplanation(ClusterState state, SimNode winner, bool lacksAcknowledged)
     {
         if (world.Options.Plot != Plot.BestCopy) return;
-        LossVerdict loss = LeadershipStories.Tell(state.Events)[0].Loss;
+        // The verdict that follows a complete promotion, which is still to come.
+        LossVerdict loss = LeadershipStories.Tell([.. state.Events.Select(static record =>
+            record.Event is LeaderElected won ? record with { Event = won with { ChecksWal = false } } : record)])[0].Loss;
         bool lacksWritten = written is { } wal && !wal.IsPrefixOf(winner.Pg.Wal);
         if ((loss.Kind == LossKind.Nothing && lacksWritten) || (loss.Kind is LossKind.Nothing or LossKind.NothingAcknowledged && lacksAcknowledged))
             throw new InvariantViolation("z", $"{winner.Name} is elected with {winner.Pg.Wal} of {written}, and explain says: {loss.Sentence}");

@@ -112,7 +112,10 @@ internal enum Mutation
     CaptureAfterPromises,
 
     // The synchronous set.
-    /// <summary>A standby joins the set before it has what was flushed when commits began to wait for it.</summary>
+    /// <summary>
+    /// A standby joins the set before it has what was flushed when commits began to wait for it. The check of
+    /// connections, which covers most of that, is off too.
+    /// </summary>
     SyncAddBeforeFlush,
     /// <summary>PostgreSQL stops waiting for a standby before the log knows that it left the set.</summary>
     SyncRemovalReversed,
@@ -194,4 +197,15 @@ internal enum Mutation
     FormerPrimaryBacksUp,
     /// <summary>A restarted agent does not end the run of its predecessor.</summary>
     AbandonedBackupKeptOpen,
+    /// <summary>Every connection with a member's name counts as the member's own.</summary>
+    ConnectionsTrusted,
+    /// <summary>
+    /// A standby is repointed by its replay position. The check of connections, which covers a part of that, is off
+    /// too.
+    /// </summary>
+    UnreplayedWalIgnored,
+    /// <summary>A winner is promoted without a look at its WAL files.</summary>
+    WalFilesTrusted,
+    /// <summary>A standby with a recovery target is elected and promoted like any other.</summary>
+    RecoveryTargetIgnored,
 }

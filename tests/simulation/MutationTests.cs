@@ -95,15 +95,20 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.ShutdownLimited, Plot.Slowness, ["slow"]),
         (Mutation.FormerPrimaryBacksUp, Plot.BackupRuns, ["backup"]),
         (Mutation.AbandonedBackupKeptOpen, Plot.BackupRuns, ["backup"]),
+        (Mutation.ConnectionsTrusted, Plot.Evidence, ["f", "ack"]),
+        (Mutation.UnreplayedWalIgnored, Plot.Evidence, ["ack"]),
+        (Mutation.WalFilesTrusted, Plot.Evidence, ["f"]),
+        (Mutation.RecoveryTargetIgnored, Plot.Evidence, ["f"]),
     ];
 
     /// <summary>Late seeds that found a mutation. They are tried first, so an outdated entry only costs time.</summary>
     private static readonly Dictionary<Mutation, int> LateSeeds = new()
     {
-        [Mutation.RetryWithNewCapture] = 93, [Mutation.UnboundedLeaseExpired] = 36, [Mutation.ArmedByObservation] = 47,
-        [Mutation.StandWithUnknownEnd] = 36, [Mutation.MarkCheckOff] = 188, [Mutation.SyncPositionBeforeReload] = 54,
-        [Mutation.SetChangedAfterPledge] = 174, [Mutation.StaleStandCounted] = 304, [Mutation.RewindRunTwice] = 73,
-        [Mutation.HandPromotionElected] = 46, [Mutation.RemovedWithoutPermission] = 77, [Mutation.ShutdownLimited] = 26,
+        [Mutation.RetryWithNewCapture] = 93, [Mutation.UnboundedLeaseExpired] = 36, [Mutation.ArmedByObservation] = 117,
+        [Mutation.StandWithUnknownEnd] = 36, [Mutation.MarkCheckOff] = 188, [Mutation.SyncPositionBeforeReload] = 47,
+        [Mutation.SetChangedAfterPledge] = 183, [Mutation.StaleStandCounted] = 635, [Mutation.RewindRunTwice] = 250,
+        [Mutation.HandPromotionElected] = 56, [Mutation.RemovedWithoutPermission] = 109, [Mutation.ShutdownLimited] = 26,
+        [Mutation.SetResetAtElection] = 78, [Mutation.RevertUnexplained] = 40, [Mutation.WalFilesTrusted] = 139,
     };
 
     private static readonly int Seeds =

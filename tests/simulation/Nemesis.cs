@@ -41,7 +41,7 @@ internal sealed partial class Nemesis(World world)
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
         if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades or Plot.WaysOut
-            or Plot.Sites or Plot.Mishaps || world.Archive.IsOn)
+            or Plot.Sites or Plot.Mishaps or Plot.Evidence || world.Archive.IsOn)
             (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
         if (Plot == Plot.Mishaps) HinderBootstrap();
         // Most worlds are left alone until they have a primary; the others have to form under fire.
@@ -82,6 +82,11 @@ internal sealed partial class Nemesis(World world)
         if (Plot == Plot.Mishaps)
         {
             CauseMishap();
+            return;
+        }
+        if (Plot == Plot.Evidence)
+        {
+            FalsifyEvidence();
             return;
         }
         if (Plot == Plot.WaysOut)
@@ -410,6 +415,7 @@ internal sealed partial class Nemesis(World world)
         }
         Resume();
         if (world.Remote is not null) FollowAdvice();
+        if (Plot == Plot.Evidence) EndEvidenceFaults();
         if (Plot is Plot.BestCopy or Plot.WaysOut) ResolveKeptData();
     }
 

@@ -342,11 +342,12 @@ internal sealed class Oracle(World world)
     /// <summary>(f): whoever the synchronous set makes electable holds every acknowledged synchronous commit.</summary>
     public void CheckElectable(ClusterState state)
     {
-        if (world.Commits.Acknowledged is not { } acknowledged || state.Sync.Leader is null) return;
+        if (world.Commits.Acknowledged is not { } acknowledged || state.Sync.Leader is null || world.Copy.IsNew) return;
         int lacking = 0;
         foreach (SimNode node in world.Nodes)
         {
-            if (!node.HasPostgres || !node.Pg.HasData || node.Pg.IsReverted || acknowledged.IsPrefixOf(node.Pg.Wal)) continue;
+            if (!node.HasPostgres || !node.Pg.HasData || node.Pg.IsReverted || node.Pg.HasLostWal
+                || acknowledged.IsPrefixOf(node.Pg.Wal)) continue;
             bool isLeader = state.Sync.Leader == node.Name && state.Sync.LeaderIncarnation == node.Pg.Incarnation;
             if (isLeader || (state.Sync.Contains(node.Name, node.Pg.Incarnation) && ++lacking > state.Sync.Quorum))
                 throw new InvariantViolation("f",

@@ -40,6 +40,19 @@ internal sealed class PgModel(World world, SimHost host)
     private Wal? received;
     private Incarnation revertedIncarnation;
 
+    /// <summary>
+    /// Where replay and a promotion end although more WAL was received: at a recovery target, and at a damaged file.
+    /// </summary>
+    private long? target, readable;
+
+    /// <summary>The number of the present replication connection.</summary>
+    private ulong connection;
+
+    /// <summary>
+    /// Whether recovery learned the upstream's newer timeline before it replayed its own WAL past the fork.
+    /// </summary>
+    private bool knowsNewerTimeline;
+
     public DataView? Special { get; set; } = new NoData();
     public Incarnation Incarnation { get; set; }
     public ulong SystemIdentifier { get; set; }
@@ -119,7 +132,7 @@ internal sealed class PgModel(World world, SimHost host)
         IsUnused = false;
         IsRuined = false;
         IsRestored = IsReverted = IsPromotedByHand = false;
-        (received, Reserved) = (null, default);
+        (received, Reserved, readable, HasLostWal) = (null, default, null, false);
         StandbySignal = true;
         Control = ControlState.InRecovery;
         CheckpointAt = Math.Max(0, wal.Length - 1);
@@ -196,6 +209,29 @@ internal sealed class PgModel(World world, SimHost host)
         (MinRecovery, MinRecoveryTimeline, IsPromotedByHand, IsReverted, revertedIncarnation) = (0, default, true, true, Incarnation);
     }
 
+    /// <summary>Whether a query holds up the replay. A restart ends the query, and so does a promotion.</summary>
+    public bool IsReplayBlocked { get; set; }
+
+    public bool HasRecoveryTarget => target is not null;
+
+    /// <summary>Whether WAL that it has confirmed was removed from its files, and it has not streamed since.</summary>
+    public bool HasLostWal { get; private set; }
+
+    public void EndQuery() => IsReplayBlocked = false;
+
+    public void HoldAtTarget() => target = Replayed;
+
+    /// <summary>PostgreSQL goes on reporting the received position until its next start.</summary>
+    public void LoseUnreplayedWal() => (readable, IsReplayBlocked) = (Replayed < Wal.Length ? Replayed : null, false);
+
+    /// <summary>The complete records in the files.</summary>
+    private Wal Readable => readable is { } length ? Wal.Of(Wal.Branch, length) : Wal.Whole;
+
+    /// <summary>What the agent finds when it reads the files.</summary>
+    public ReadableWal ReadFiles() =>
+        new(Readable.Timeline, Readable.End,
+            readable is null && Wal.Incomplete is { } record ? Wal.LsnOf(record.End) : null);
+
     /// <summary>The only timeline that recovery follows until the next start; unknown for the latest.</summary>
     public TimelineId FixedTimeline { get; set; }
 
@@ -250,6 +286,8 @@ internal sealed class PgModel(World world, SimHost host)
         StandbySignal = !asPrimary;
         Upstream = asPrimary ? null : upstream;
         bool crashed = Control is ControlState.InProduction;
+        if (readable is not null) (Wal, HasLostWal) = (Readable, true);
+        (target, readable, IsReplayBlocked, knowsNewerTimeline) = (null, null, false, false);
         DropIncompleteRecord();
         Enter(Processes.Starting);
         Life++;
@@ -331,8 +369,11 @@ internal sealed class PgModel(World world, SimHost host)
             return;
         }
         bool slow = world.Now < SlowUntil;
-        long whole = Wal.Whole.Length;
-        if (Replayed < whole && !(slow && world.Rng.Chance(0.8))) Replayed = Math.Min(whole, Replayed + world.Rng.Between(1, EndIsKnown ? 20 : 6));
+        long whole = Wal.Whole.Length, reachable = IsReplayBlocked ? Replayed : Math.Min(Readable.Length, target ?? whole);
+        knowsNewerTimeline = world.Options.Plot == Plot.Evidence && UpstreamsFork() is { } fork
+            && (knowsNewerTimeline || Replayed <= fork);
+        if (Replayed < reachable && !(slow && world.Rng.Chance(0.8)))
+            Replayed = Math.Min(reachable, Replayed + world.Rng.Between(1, EndIsKnown ? 20 : 6));
         Replayed = Wal.Of(Wal.Branch, Replayed).Incomplete?.End ?? Replayed;
         if (Replayed == whole) EndIsKnown = true;
         bool was = IsStreaming;
@@ -340,8 +381,25 @@ internal sealed class PgModel(World world, SimHost host)
             && From(name, slow ? world.Options.Plot == Plot.Standbys && world.Rng.Chance(0.85) ? 0 : 1 : world.Rng.Between(1, 40));
         if (world.Rng.Chance(0.02)) (MinRecovery, MinRecoveryTimeline) = (Replayed, Wal.Of(Wal.Branch, Replayed).Timeline);
         IsReverted &= !(IsStreaming && (Incarnation != revertedIncarnation || HasCaughtUp));
+        // A WAL receiver fetches the damaged segment again.
+        if (IsStreaming) readable = null;
+        HasLostWal &= !(IsStreaming && world.Commits.Acknowledged?.IsPrefixOf(Wal) != false);
+        if (IsStreaming && !was) connection++;
         if (was != IsStreaming) host.Wake();
     }
+
+    /// <summary>
+    /// Where the upstream left this standby's timeline, if the standby has complete records after that point.
+    /// </summary>
+    private long? UpstreamsFork() =>
+        Upstream is { } name && world.NodeOf(name)?.Pg is { State: Processes.Primary } upstream
+        && upstream.Wal.Branch.History.FirstOrDefault(fork => fork.Timeline == Wal.Timeline) is { } left
+        && Wal.Whole.End > left.SwitchLsn
+            ? Wal.LengthAt(left.SwitchLsn)
+            : null;
+
+    /// <summary>Whether its WAL receiver has started beyond the fork, and reports the replay position as flushed.</summary>
+    private bool ConfirmsOwnWal => knowsNewerTimeline && Replayed == Wal.Whole.Length;
 
     private bool From(NodeName name, long atMost) =>
         name == RemotePrimary.Name ? world.Remote!.Serve(host, atMost) : world.Stream(host, world.NodeOf(name), atMost);
@@ -369,7 +427,8 @@ internal sealed class PgModel(World world, SimHost host)
     {
         if (host.Mishap is Mishap.LowLimits or Mishap.ApplyDelay) throw new InvariantViolation("mishap", $"{host.Name} is promoted with {host.Mishap}");
         PromoteAt = long.MaxValue;
-        Wal = Wal.Whole;
+        Wal = target is { } end ? Wal.Of(Wal.Branch, Math.Min(end, Readable.Length)) : Readable;
+        (target, readable, IsReplayBlocked, HasLostWal) = (null, null, false, false);
         Replayed = Wal.Length;
         IsStreaming = false;
         StandbySignal = false;
@@ -552,14 +611,19 @@ internal sealed class PgModel(World world, SimHost host)
             .Select(
                 node => new ConnectedStandby(node.Name.Value, true, node.Pg.Wal.End.As<WriteEnd>(),
                     (world.Breaks(Mutation.SyncAddBeforeFlush) ? new(ulong.MaxValue) : node.Pg.Wal.End).As<FlushEnd>(),
-                    node.Pg.Wal.End.As<ReplayEnd>()) { SentLsn = Stall == StallFault.SendersStopped ? node.Pg.Wal.End : Wal.End })];
+                    node.Pg.Wal.End.As<ReplayEnd>())
+                {
+                    SentLsn = Stall == StallFault.SendersStopped ? node.Pg.Wal.End : Wal.End,
+                    Id = ((ulong)Life << 32) + node.Pg.connection,
+                }),
+            .. world.Copy.RowsOn(host)];
 
     /// <summary>Whether a standby confirms to this server what it has.</summary>
     public bool Serves(SimNode standby) => IsConnected(standby) && !standby.Pg.IsHung;
 
     private bool IsConnected(SimNode standby) =>
-        standby != host && standby.HasPostgres && standby.Pg is { State: Processes.Standby, IsStreaming: true }
-            && standby.Pg.Upstream == host.Name && standby.Pg.Wal.IsPrefixOf(Wal);
+        standby != host && standby.HasPostgres && standby.Pg.State == Processes.Standby && standby.Pg.Upstream == host.Name
+            && ((standby.Pg.IsStreaming && standby.Pg.Wal.IsPrefixOf(Wal)) || standby.Pg.ConfirmsOwnWal);
 
     /// <summary>One scan alone may miss what was born behind its cursor by a postmaster that died before the cursor came to it.</summary>
     private bool IsMissed => world.Options.Mutation switch
@@ -574,6 +638,7 @@ internal sealed class PgModel(World world, SimHost host)
         {
             LowLimits = host.Mishap == Mishap.LowLimits ? "max_connections" : "",
             AppliesLate = host.Mishap == Mishap.ApplyDelay,
+            RecoveryTarget = HasRecoveryTarget ? "recovery_target_name" : "",
             MissingSegment = host.Mishap is Mishap.WalRemoved or Mishap.RemoteWalRemoved ? "000000010000000000000001" : "",
             SlotProblem = host.Mishap == Mishap.RemoteSlotInUse ? "the slot is active" : "",
             Refused = EndIsKnown && !IsStreaming && Wal.Incomplete is not null ? Wal.End : null,

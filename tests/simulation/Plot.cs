@@ -95,4 +95,9 @@ internal enum Plot
     Poolers,
     /// <summary>Backups and verifications lose their member, their agent or the lease, among all random faults.</summary>
     BackupRuns,
+    /// <summary>
+    /// A copy confirms commits under a member's name, a standby has unreplayed WAL beyond the fork, or a winner would
+    /// be promoted before the end of its WAL. Then the primary is lost.
+    /// </summary>
+    Evidence,
 }

@@ -34,6 +34,7 @@ internal sealed class SimNode : SimHost
     private readonly PoolerKeeper poolers;
     private bool turnDue;
     private bool fencing;
+    private bool readsWal;
     private bool isSilenced;
     private int timer;
     private long startedMs;
@@ -205,6 +206,17 @@ internal sealed class SimNode : SimHost
         _ => (Name, $"{Name}:7000", Kind),
     };
 
+    /// <summary>The files are read on request, and on a disconnected standby with a small backlog.</summary>
+    private ServerView WithReadableWal(ServerView server)
+    {
+        bool reads = readsWal || (server is StandbyServer { IsStreaming: false, EndOfWal.IsValid: true }
+            && Pg.Wal.Length - Pg.Replayed < 100);
+        readsWal = false;
+        return reads && Pg.HasData && server is StandbyServer or ServerStopped or ServerStarting
+            ? server with { Recovery = server.Recovery with { Readable = Pg.ReadFiles() } }
+            : server;
+    }
+
     private NodeObservation Look(long now) => new()
     {
         Self = Identity.Name,
@@ -214,7 +226,7 @@ internal sealed class SimNode : SimHost
         State = State,
         StateIsCurrent = Log.IsCurrent,
         Data = Pg.Data(),
-        Server = Pg.Server(Clock.Local(Pg.SinceMs)),
+        Server = WithReadableWal(Pg.Server(Clock.Local(Pg.SinceMs))),
         Traits = Traits,
         Upgrade = Upgrade.Seen,
         Archive = Pg.Archiver.Latest,
@@ -444,6 +456,10 @@ internal sealed class SimNode : SimHost
             case PrepareStop order:
                 checkpoints.Prepare(order);
                 break;
+            case ReadWal:
+                readsWal = true;
+                world.After(10, Wake);
+                break;
             case RequestCheckpoint:
                 checkpoints.Ask();
                 break;
@@ -501,6 +517,9 @@ internal sealed class SimNode : SimHost
                 break;
             case SuspendRestore restore:
                 Pg.Restorer.Suspend(restore.IsSuspended);
+                break;
+            case AdvanceWal:
+                if (Pg is { State: Processes.Primary, IsHung: false, Stall: not StallFault.WalStuck }) Pg.Append(null);
                 break;
             case LookAgain:
                 Wake();

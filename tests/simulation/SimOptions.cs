@@ -217,6 +217,16 @@ internal sealed record SimOptions
                 Synchronous = true,
                 ChaosMs = 60_000,
             },
+            Plot.Evidence => options with
+            {
+                BootstrapConfigJson = """{"ttl":9,"loop_wait":1,"retry_timeout":3}""",
+                RaftTrouble = false,
+                LeaderChurn = false,
+                MomentRate = 0,
+                Guard = true,
+                Synchronous = true,
+                ChaosMs = 110_000,
+            },
             Plot.Operations or Plot.SiteOperations or Plot.Upgrades => options with
             {
                 BootstrapConfigJson = rng.Pick(ShortTimings)[..^1] + (plot != Plot.SiteOperations ? "}" : "," + RemoteSite.Section[1..]),

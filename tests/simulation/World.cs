@@ -41,6 +41,7 @@ internal sealed class World
         Oracle = new(this);
         Data = new(this);
         Commits = new(this);
+        Copy = new(this);
         Feed = new(this);
         Catalogs = new(this);
         Receiver = new(this);
@@ -62,6 +63,7 @@ internal sealed class World
     public Oracle Oracle { get; }
     public DataOracle Data { get; }
     public CommitLedger Commits { get; }
+    public CopyModel Copy { get; }
     public FeedModel Feed { get; }
     public CatalogModel Catalogs { get; }
     public ReceiverModel Receiver { get; }
@@ -196,6 +198,7 @@ internal sealed class World
             node.Guard.Tick();
         }
         Remote?.Tick();
+        Copy.Tick();
         Commits.Tick();
         Feed.Tick();
         Catalogs.Tick();
@@ -274,7 +277,7 @@ internal sealed class World
     public bool Stream(SimHost standby, SimHost? upstream, long atMost)
     {
         if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
-        if (upstream.Pg.IsWalledOff) return false;
+        if (upstream.Pg.IsWalledOff || Copy.HoldsSlotOf(standby, upstream)) return false;
         // The other plots let the stream break during a shutdown, which is a fault that makes a switchover fail.
         bool drains = Options.Plot is Plot.Operations or Plot.Upgrades or Plot.Archives or Plot.Slowness or Plot.Sites
             && upstream.Pg is { State: Processes.Stopping, WasWritable: true } && standby.Pg.IsStreaming;
