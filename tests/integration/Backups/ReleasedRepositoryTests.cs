@@ -34,7 +34,9 @@ public sealed class ReleasedRepositoryTests
         ]);
 
         Assert.Equal("diff full wal", await node.SqlAsync("SELECT string_agg(stored_in, ' ' ORDER BY stored_in) FROM orders"));
-        Assert.Equal(10, (int?)(await node.GetAsync("/config")).Json!["ttl"]);
+        // The production profile of 0.4.0 had another ttl than that of the later releases.
+        int ttl = archive.Contains("ac3c3be", StringComparison.Ordinal) ? 10 : 9;
+        Assert.Equal(ttl, (int?)(await node.GetAsync("/config")).Json!["ttl"]);
     });
 
     [RollingUpgradeTests.ReleaseFact]

@@ -2,6 +2,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -44,6 +45,25 @@ public sealed class WalFilesTests
         Assert.True(wal.EndAfter(control.CheckpointLocation) >= last);
         Truncate(server, control, earlier);
         Assert.Equal(earlier, wal.EndAfter(control.CheckpointLocation));
+    }
+
+    /// <summary>A promotion ends at the boundary, so an end after the page header would look like a gap.</summary>
+    [Fact]
+    public async Task Readable_wal_ends_at_the_segment_boundary_before_an_incomplete_first_record()
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("a");
+        ControlData control = await server.ControlAsync();
+        ulong segmentBytes = (ulong)control.WalSegmentSizeBytes;
+        Lsn end = await LsnAsync(server,
+            "SELECT pg_logical_emit_message(true, 'test', repeat('x', 100000)) FROM pg_switch_wal()");
+        await server.StopAsync(StopMode.Immediate);
+        var boundary = new Lsn(end.Value - (end.Value % segmentBytes));
+        var received = new Lsn(boundary.Value + 16384);
+        Truncate(server, control, received);
+
+        ReadableWal wal = LocalWal.Readable(server.Settings.DataDir, control, new(new(1), boundary), default, default);
+        Assert.Equal((boundary, true), (wal.End, wal.Reaches(received)));
+        Assert.False(wal.Reaches(end));
     }
 
     [Fact]

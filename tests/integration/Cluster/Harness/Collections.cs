@@ -10,9 +10,11 @@ public sealed class SharedClusterCollection : ICollectionFixture<SharedCluster>
 }
 
 /// <summary>A cluster with a long lease that tests share; one that a failed test left in pieces is replaced by a new one.</summary>
-public sealed class SharedCluster : IAsyncLifetime
+public class SharedCluster : IAsyncLifetime
 {
     private TestCluster? cluster;
+
+    private protected virtual ClusterOptions Options => ClusterOptions.Calm;
 
     public Task InitializeAsync() => Task.CompletedTask;
 
@@ -26,7 +28,7 @@ public sealed class SharedCluster : IAsyncLifetime
     {
         try
         {
-            TestCluster shared = cluster ??= new(ClusterOptions.Calm);
+            TestCluster shared = cluster ??= new(Options);
             await shared.RunAsync(async () =>
             {
                 await shared.FormAsync();
@@ -41,4 +43,10 @@ public sealed class SharedCluster : IAsyncLifetime
             throw;
         }
     }
+}
+
+/// <summary>A shared cluster of two data nodes and a witness.</summary>
+public sealed class SharedWitnessCluster : SharedCluster
+{
+    private protected override ClusterOptions Options => ClusterOptions.Calm with { DataNodes = 2, Witness = true };
 }

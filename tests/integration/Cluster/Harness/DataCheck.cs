@@ -18,13 +18,20 @@ internal static class DataCheck
     public static async Task VerifyRowsAsync(this TestCluster cluster, Writer writer)
     {
         TestNode primary = await cluster.PrimaryAsync();
-        HashSet<long> there = await RowsAsync(primary);
-        long[] lost = [.. writer.AcknowledgedRows.Where(row => !there.Contains(row))];
-        Assert.True(lost.Length == 0,
-            $"{lost.Length} of {writer.Acknowledged} acknowledged rows are lost: {string.Join(", ", lost.Take(20))}; failed writes: "
-                + $"{string.Join(" | ", writer.Failures)}");
+        await primary.VerifyAcknowledgedRowsAsync(writer);
         await SameRowsAsync(cluster, primary);
         OneLineage(cluster);
+    }
+
+    /// <summary>Checks that the node has every row that was acknowledged before this call.</summary>
+    public static async Task VerifyAcknowledgedRowsAsync(this TestNode node, Writer writer)
+    {
+        IReadOnlyCollection<long> acknowledged = writer.AcknowledgedRows;
+        HashSet<long> there = await RowsAsync(node);
+        long[] lost = [.. acknowledged.Where(row => !there.Contains(row))];
+        Assert.True(lost.Length == 0,
+            $"{lost.Length} of {acknowledged.Count} acknowledged rows are lost: {string.Join(", ", lost.Take(20))}; failed writes: "
+                + $"{string.Join(" | ", writer.Failures)}");
     }
 
     /// <summary>Every replica ends up with exactly the primary's rows. An insert whose client went away may be committed after the first look.</summary>

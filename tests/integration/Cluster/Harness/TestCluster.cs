@@ -47,6 +47,11 @@ internal sealed class TestCluster : HarnessCluster<TestNode>
     public TestNode AddNode(string name, IEnumerable<string>? join, bool witness = false, string? joinPolicy = "ask") =>
         Add(new(this, name, witness) { JoinPolicy = joinPolicy }, join);
 
+    /// <summary>Adds a node with the name of a dropped node, and with its own ports and directories.</summary>
+    public TestNode AddReplacement(string name, IEnumerable<string> join) =>
+        Add(new(this, name, false, Directory.CreateDirectory(Path.Combine(Root, "new")).FullName) { ClusterFile = File },
+            join);
+
     /// <summary>Whole, and all data nodes have heard of that.</summary>
     protected override async Task<bool> HasSettledAsync()
     {

@@ -4,7 +4,8 @@ using Patroni.Raft.Postgres.Directories;
 namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
 
 /// <summary>A node on free ports of the loopback address.</summary>
-internal sealed class TestNode(TestCluster cluster, string name, bool witness) : HarnessNode(cluster.Root, name, witness)
+internal sealed class TestNode(TestCluster cluster, string name, bool witness, string? root = null)
+    : HarnessNode(root ?? cluster.Root, name, witness)
 {
     private readonly int raftPort = Ports.Free();
 
