@@ -303,6 +303,21 @@ public sealed class ApplyInvariants
     /// </summary>
     private static void CheckSynchronous(ClusterState before, Command command, Stand winner, SyncState after)
     {
+        // The command that closes an election can first take a member out of the set.
+        NodeName? dropped = command switch
+        {
+            RemovePeer removal => removal.Node,
+            AnswerConnection { Answer: ConnectionAnswer.Lacks } answer
+                when before.Members.GetValueOrDefault(answer.Node)?.Connection is { IsOpen: true } check
+                    && check.Index == answer.CheckIndex => answer.Node,
+            _ => null,
+        };
+        if (dropped is not null)
+        {
+            var left = before.Sync.Standbys.RemoveAll(member => member.Node == dropped);
+            int quorum = Math.Min(before.Sync.Quorum, left.Length);
+            before = before with { Sync = before.Sync with { Standbys = left, Quorum = quorum } };
+        }
         bool isCovered = before.Sync.Covers(winner.Node, winner.Incarnation);
         (bool isLossAccepted, NodeName? candidate) = command is RequestHandover request
             ? (request.AcceptsDataLoss, request.Candidate)
@@ -319,12 +334,17 @@ public sealed class ApplyInvariants
                 && winner.Timeline == gap.Elected.End.Timeline && winner.EndOfWal >= gap.Elected.End.Lsn);
         Assert.True(isCovered || isAhead || (isLossAccepted && candidate == winner.Node), $"{winner} may miss commits of {before.Sync}");
         Assert.True(after.Leader == winner.Node && after.LeaderIncarnation == winner.Incarnation, $"{after} is not that of {winner}");
-        if (before.FeatureLevel < FeatureLevels.SynchronousLevel || !isCovered)
+        // A winner that still has a gap in its WAL needs the operator's consent, and no standby agrees with it.
+        bool hasGap = before.Members[winner.Node].WalGap is { } own && own.Incarnation == winner.Incarnation
+            && !(winner.Timeline == own.Elected.End.Timeline && winner.EndOfWal >= own.Elected.End.Lsn);
+        Assert.True(!hasGap || (isLossAccepted && candidate == winner.Node), $"{winner} has a gap in its WAL");
+        if (before.FeatureLevel < FeatureLevels.SynchronousLevel || !isCovered || hasGap)
         {
             Assert.Equal((0, 0), (after.Standbys.Length, after.Quorum));
             return;
         }
-        Assert.Equal((before.Sync.Standbys.Length, before.Sync.Quorum), (after.Standbys.Length, after.Quorum));
+        Assert.True((before.Sync.Standbys.Length, before.Sync.Quorum) == (after.Standbys.Length, after.Quorum),
+            $"{command} turned {before.Sync} into {after}");
         Assert.True(after.Covers(before.Sync.Leader!.Value, before.Sync.LeaderIncarnation), $"{after} lacks the former primary of {before.Sync}");
         Assert.All(before.Sync.Standbys, member => Assert.True(after.Covers(member.Node, member.Incarnation), $"{after} lacks {member}"));
     }

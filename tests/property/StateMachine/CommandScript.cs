@@ -160,8 +160,10 @@ public sealed class ScriptPlayer
         : State.FeatureLevel >= FeatureLevels.ArchiveLevel && Pick(60) == 0 ? OfArchive()
         : State.FeatureLevel >= FeatureLevels.BackupsLevel && Pick(60) == 0 ? OfBackup()
         : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken()
-        : Pick(State.FeatureLevel >= FeatureLevels.EvidenceLevel ? 12u : 300u) == 0 ? OfEvidence()
-        : Pick(State.FeatureLevel >= ProxyRules.Level ? 30u : 300u) == 0 ? OfSurroundings() : OfLeadership();
+        : Pick(State.FeatureLevel >= FeatureLevels.EvidenceLevel ? 15u : 300u) == 0 ? OfEvidence()
+        : State.HeldClients is { Poolers: [var pooler, ..] } held && Pick(8) == 0 ? new ReportResumed(AnyNode, held.Index, pooler)
+        : State is { Leadership: Led, Sync.Leader: not null } && Pick(20) == 0 ? new ReportBlocked(AnyEpoch, Pick(2) == 0)
+        : Pick(State.FeatureLevel >= ProxyRules.Level ? 30u : 100u) == 0 ? OfSurroundings() : OfLeadership();
 
     private Command OfEvidence()
     {
@@ -170,7 +172,8 @@ public sealed class ScriptPlayer
         Epoch epoch = State.Lease?.Epoch ?? default;
         long index = Rarely ? 1 : member?.Connection?.Index ?? 0;
         if (State.Leadership is Elected) return new ReportWalGap(epoch, new(Pick(2000)), Pick(2) == 0);
-        if (member?.Connection is { IsOpen: true }) return new AnswerConnection(node, index, (ConnectionAnswer)Pick(3));
+        if (member?.Connection is { IsOpen: true } || Pick(4) == 0)
+            return new AnswerConnection(node, index, (ConnectionAnswer)Pick(3));
         var check = new ConnectionCheck(Pick(2), member?.Report.Incarnation ?? default, (ConnectionVerdict)Pick(4),
             new(new(1), new(Pick(2000))));
         return new RecordConnection(epoch, node,

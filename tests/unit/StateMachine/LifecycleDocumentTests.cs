@@ -146,7 +146,9 @@ public sealed class LifecycleDocumentTests
                 + "configuration, including `pause` (`PatchConfig`, `ReplaceConfig`)\n- The timeline history (`AppendHistory`)\n- The address of a pooler "
                 + "(`TellProxy`)\n- The member that may re-clone next (`ClaimReclone`)\n- The finish of a major upgrade (`FinishUpgrade`)"
                 + "\n- Join tokens (`IssueJoinToken`, `UseJoinToken`)\n- The record of unarchived WAL (`SetArchiveState`)\n- Backups (`RecordBackup`)"
-                + "\n- Proxies (`SetProxy`, `RemoveProxy`)\n- The problems of a witness (`ReportWitness`)"
+                + "\n- Proxies (`SetProxy`, `RemoveProxy`)\n"
+                + "- The checks of replication connections and of a winner's WAL (`RecordConnection`, `AnswerConnection`, `ReportWalGap`)\n"
+                + "- The problems of a witness (`ReportWitness`)"
                 + "\n- Feature level and generation (`RaiseFeatureLevel`, `RaiseGeneration`)\n- Event log entries "
                 + "(`ReportFenced`, `ReportSlot`, `ReportDiscardedWal`, `NoteRequest`)\n\nIf such a command also causes a transition, the tables above apply.\n");
         text.Append(
