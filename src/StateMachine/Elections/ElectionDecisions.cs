@@ -175,9 +175,8 @@ internal static class ElectionDecisions
                 return DeclineOnce(view, vacancy, $"PostgreSQL does not start: {RetryRules.AttemptsOf(view, ActionKind.StartStandby)!.Reason}");
             case ServerStopped when Yields(view, vacancy):
                 return Decision.Wait(NodeRule.ElectionYield, "waiting for the leader election before starting PostgreSQL as a standby");
-            case ServerStopped when MayLoseWalAtStart(view) && view.Memory.Replication.Reading is null:
-                return Decision.Do(NodeRule.ElectionReadWal,
-                    "reading the WAL files before restore_command can replace them", new ReadWal());
+            case ServerStopped when FormerWalRules.BeforeStart(view, NodeRule.ElectionReadWal) is { } read:
+                return read;
             case ServerStopped:
                 return Decision.Do(NodeRule.ElectionRecover, "starting PostgreSQL as a standby to find its last WAL position for the leader election",
                     new RunAction(new StartStandbyAction(null)));
@@ -200,7 +199,7 @@ internal static class ElectionDecisions
                 return Decision.Wait(NodeRule.ElectionLookAgain, "checking the WAL position again, because the previous primary may have sent more WAL during its shutdown");
             case StandbyServer server when EndToStandWith(view, server) is { IsValid: true } present:
                 var data = (PresentData)view.Data;
-                Lsn<ProvenEnd> end = WithFormerEnd(view, server.Timeline, present);
+                Lsn<ProvenEnd> end = FormerWalRules.EndOf(view, server.Timeline, present);
                 return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
                     new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end,
                         view.State.FeatureLevel >= FeatureLevels.ReplayLevel ? server.ReplayLsn : default, priority, server.History)
@@ -267,23 +266,6 @@ internal static class ElectionDecisions
         : RecoveryDecisions.AppliesLate(view.State) ? ((Lsn)server.ReplayLsn).As<ProvenEnd>()
         : server.Recovery.End is { } end && end.Timeline == server.Timeline ? Lsn.Max(end.Lsn, server.ReplayLsn).As<ProvenEnd>()
         : default;
-
-    /// <summary>
-    /// Recovery prefers an archived file to the one in <c>pg_wal</c>, even if the archived file is shorter.
-    /// </summary>
-    private static bool MayLoseWalAtStart(NodeView view) =>
-        view.Traits.RestoresFromArchive
-        && view.State is { FeatureLevel: >= FeatureLevels.EvidenceLevel, Sync.Leader: not null, IsStandbyCluster: false };
-
-    /// <summary>
-    /// The election must count the WAL that this member had before its start. If the start has shortened that WAL, the
-    /// check before the promotion finds the gap.
-    /// </summary>
-    private static Lsn<ProvenEnd> WithFormerEnd(NodeView view, TimelineId timeline, Lsn<ProvenEnd> end) =>
-        MayLoseWalAtStart(view) && view.Memory.Replication.Longest is { } former && former.End.Timeline == timeline
-        && former.Incarnation == ((PresentData)view.Data).Incarnation && view.MissingWal is null
-            ? Lsn.Max(former.End.Lsn, end).As<ProvenEnd>()
-            : end;
 
     /// <summary>Whether a primary for the end of whose lease this election did not wait may still acknowledge commits.</summary>
     private static bool MayFormerWrite(NodeView view, Vacancy vacancy) =>

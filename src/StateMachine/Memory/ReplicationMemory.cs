@@ -1,6 +1,5 @@
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Memory;
@@ -32,10 +31,7 @@ public sealed record ReplicationMemory
     /// <summary>What the WAL files held when they were last read; null if that may have changed since.</summary>
     public WalReading? Reading { get; init; }
 
-    /// <summary>
-    /// The most WAL that this member has had since the cluster lost its primary; null while it has one, or this member
-    /// has won.
-    /// </summary>
+    /// <summary>The most WAL that this member has had since it last streamed or held the lease.</summary>
     public (Incarnation Incarnation, WalPosition End)? Longest { get; init; }
 
     /// <summary>
@@ -86,11 +82,12 @@ public sealed record ReplicationMemory
 
     private (Incarnation, WalPosition)? LongestAfter(NodeObservation world, ServerView server, WalReading? reading)
     {
-        if (world.State.Leadership is Led || world.State.Leader == world.Self || world.Data is not PresentData data)
+        if (server is StandbyServer { IsStreaming: true } || world.State.Leader == world.Self
+            || world.Data is not PresentData data)
             return null;
         WalPosition? end = server switch
         {
-            StandbyServer { IsStreaming: false, EndOfWal.IsValid: true } standby => new(standby.Timeline, standby.EndOfWal),
+            StandbyServer { EndOfWal.IsValid: true } standby => new(standby.Timeline, standby.EndOfWal),
             ServerStopped when reading is { Wal: { Failure: null } wal } => new(wal.Timeline, wal.End),
             _ => null,
         };

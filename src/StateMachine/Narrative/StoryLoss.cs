@@ -148,8 +148,10 @@ internal static class StoryLoss
     }
 
     private static LossVerdict NotPromoted(PrimaryLoss loss) =>
-        Nothing(LossKind.NotApplicable, $"Not known until a member is promoted: {loss.Reach}.")
-            with { LeaderLsn = loss.Opening.LastLeaderLsn };
+        Nothing(LossKind.NotApplicable, $"Not known until a member is promoted: {loss.Reach}.") with
+        {
+            LeaderLsn = loss.Opening.LastLeaderLsn,
+        };
 
     /// <summary>The verdict on a major upgrade or its rollback, across which WAL positions cannot be compared; null for any other change.</summary>
     public static LossVerdict? OfVersionChange(UpgradeCommitted? upgrade, UpgradeRolledBack? rollback) =>

@@ -184,6 +184,7 @@ internal static class ReplicaDecisions
                     + "stays stopped until that promotion is recorded; if no member was promoted, reinitialize this member");
         NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
         if (upstream is not null && ForkRules.BeforeStart(view, data) is { } first) return first;
+        if (FormerWalRules.BeforeStart(view, NodeRule.FollowReadWal) is { } read) return read;
         return Decision.Do(NodeRule.FollowStart, upstream is { } source ? $"starting as a replica of {source}" : "starting as a replica that restores WAL from the archive",
             new RunAction(new StartStandbyAction(upstream) { Mark = FollowMark.Of(led.Promotion, view.State) }));
     }

@@ -200,12 +200,17 @@ public sealed class PromotionCheckTests
         Assert.Equal(rule,
             NodeDecisions.Decide(Following(Held with { EndOfWal = new(3000), Upstream = C }, configuration)).Rule.Id);
 
-    [Fact]
-    public void A_standby_stands_with_the_wal_that_it_had_before_its_start()
+    [Theory]
+    [InlineData(true, "election.read-wal")]
+    [InlineData(false, "follow.read-wal")]
+    public void A_standby_stands_with_the_wal_that_it_had_before_its_start(bool hasLeaseExpired, string rule)
     {
-        TestCluster cluster = Vacant(Quorum, true);
+        TestCluster cluster = TestCluster.LedWith(Quorum, "a", "b", "c").Upgraded();
+        cluster.Accept(cluster.Sync(1, "b", "c"));
+        if (hasLeaseExpired) cluster.Expire();
         NodeView stopped = WithArchive(cluster.View(B));
-        Assert.Equal("election.read-wal", NodeDecisions.Decide(stopped).Rule.Id);
+        Assert.Equal(rule, NodeDecisions.Decide(stopped).Rule.Id);
+        if (!hasLeaseExpired) cluster.Expire();
 
         ReplicationMemory memory = stopped.WithReadableWal(1, 5000)
             .Memory.Replication.Observe(stopped.Observed, stopped.Server, null, null);
@@ -228,7 +233,6 @@ public sealed class PromotionCheckTests
         NodeView view = cluster.View(B, server);
         RaftObservation raft = view.Observed.Raft with { Timers = ExpiryTimers.Empty.Observe(cluster.State, renewedMs) };
         return (view with { Observed = view.Observed with { Raft = raft } }).WithNowMs(60_000)
-            
             .WithFollowMark(FollowMark.Of(cluster.State.LatestPromotion!, cluster.State));
     }
 

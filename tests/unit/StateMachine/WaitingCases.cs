@@ -139,7 +139,8 @@ internal static class WaitingCases
     private static NodeView Asked()
     {
         var check = new ConnectionCheck(1, TestCluster.Data("b"), ConnectionVerdict.Unchecked,
-            new(new(1), new(1000))) { IsOpen = true };
+            new(new(1), new(1000)))
+        { IsOpen = true };
         NodeView view = View(B, Detached,
         [
             static cluster => cluster.Accept(cluster.Sync(0, "b")),
