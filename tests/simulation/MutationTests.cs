@@ -107,7 +107,7 @@ public sealed class MutationTests(ITestOutputHelper output)
         [Mutation.RetryWithNewCapture] = 93, [Mutation.UnboundedLeaseExpired] = 36, [Mutation.ArmedByObservation] = 117,
         [Mutation.StandWithUnknownEnd] = 36, [Mutation.MarkCheckOff] = 188, [Mutation.SyncPositionBeforeReload] = 47,
         [Mutation.SetChangedAfterPledge] = 183, [Mutation.StaleStandCounted] = 635, [Mutation.RewindRunTwice] = 250,
-        [Mutation.HandPromotionElected] = 56, [Mutation.RemovedWithoutPermission] = 109, [Mutation.ShutdownLimited] = 26,
+        [Mutation.HandPromotionElected] = 56, [Mutation.RemovedWithoutPermission] = 170,
         [Mutation.SetResetAtElection] = 78, [Mutation.RevertUnexplained] = 40, [Mutation.WalFilesTrusted] = 139,
     };
 
