@@ -59,8 +59,10 @@ internal sealed class RestorePlanner() : OperationPlanner<RestoreReplicasParamet
         if (behind.FirstOrDefault(member => step.TaskOf(member.Name)?.State != TaskState.Failed) is { } first)
             return new Wait($"{first.Name} to follow timeline {current.Promotion.Timeline}{MemberProgress.Detail(state, first.Name)}",
                 first.Name, first.Report.ReplayLsn);
-        return behind is [var failed, ..]
-            ? new Fail($"{failed.Name}: {step.TaskOf(failed.Name)!.Reason}")
+        if (behind is [var failed, ..]) return new Fail($"{failed.Name}: {step.TaskOf(failed.Name)!.Reason}");
+        // The task ends with the operation, so this member would keep its old data when it returns.
+        return step.Tasks.FirstOrDefault(task => KeepsOldData(state, task)) is { } lost
+            ? new Fail($"{lost.Node} became unavailable before its re-clone")
             : new Succeed($"every running member follows timeline {current.Promotion.Timeline}");
     }
 
@@ -71,6 +73,10 @@ internal sealed class RestorePlanner() : OperationPlanner<RestoreReplicasParamet
     private static bool Follows(ClusterState state, Member member, Led led) =>
         member.Report is { State: PostgresState.Running } report && report.Timeline == led.Promotion.Timeline
         && (member.Name == state.Leader || report.ReplicationState.Length > 0);
+
+    private static bool KeepsOldData(ClusterState state, MemberTask task) =>
+        state.Members.GetValueOrDefault(task.Node) is { } member and not { Presence: MemberPresence.Alive, Fence: null }
+        && member.Report.Incarnation == task.Incarnation;
 
     private static bool CannotBeRewound(Member member) =>
         member.Report.Problems.Items.Any(static problem => problem.Code == NodeRule.RejoinRewindFailed.Id || problem.Code == NodeRule.RejoinDiverged.Id);
