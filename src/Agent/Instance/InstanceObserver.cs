@@ -94,6 +94,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             {
                 Observation seen = await recovery.CompleteAsync(await LookAsync(number, cancellation), cancellation);
                 seen = WalFiles.Complete(seen, cancellation);
+                if (WalFiles.IsUnfinished) pause = TimeSpan.Zero;
                 if (seen.Data is not PresentData)
                     seen = seen with { ProgramVersion = (await ServerBinaries.MajorVersionAsync(instance.Settings, cancellation)).Version ?? 0 };
                 directory.KeepMark();

@@ -1,4 +1,5 @@
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
@@ -14,8 +15,15 @@ internal sealed class WalFileMonitor(LocalInstance instance)
     /// <summary>After a reading, a further request waits for the next regular look.</summary>
     private const long PauseMs = 50;
 
+    /// <summary>A larger backlog is read over several looks, so that the agent keeps observing PostgreSQL.</summary>
+    private const long BytesPerLook = 32 * 1024 * 1024;
+
     private volatile bool isRequested;
     private long readMs = -PauseMs;
+    private Progress? progress;
+
+    /// <summary>Whether the last look has left a reading unfinished. For the thread of the looks.</summary>
+    public bool IsUnfinished => progress is not null;
 
     /// <summary>
     /// Makes the next look read the files, and returns whether that look should begin now. For the thread of the turns.
@@ -33,8 +41,12 @@ internal sealed class WalFileMonitor(LocalInstance instance)
         bool isSmall = seen.Server is StandbyServer { IsStreaming: false, EndOfWal.IsValid: true } standby
             && Lsn.Lag(standby.ReplayLsn, standby.EndOfWal) <= SmallBytes;
         bool wasRequested = isRequested;
+        Progress? earlier = progress;
+        progress = null;
         if (!wasRequested && !isSmall) return seen;
-        ReadableWal? wal = Read(seen, cancellation);
+        ReadableWal? wal = Read(seen, earlier, cancellation);
+        if (!wasRequested) progress = null;
+        if (IsUnfinished) return seen;
         if (wasRequested)
         {
             Volatile.Write(ref readMs, BootClock.NowMs);
@@ -43,23 +55,33 @@ internal sealed class WalFileMonitor(LocalInstance instance)
         return seen with { Server = seen.Server with { Recovery = seen.Server.Recovery with { Readable = wal } } };
     }
 
-    private ReadableWal? Read(Observation seen, CancellationToken cancellation)
+    private ReadableWal? Read(Observation seen, Progress? earlier, CancellationToken cancellation)
     {
-        if (seen is not { Data: PresentData, Control: { } control, Server: StandbyServer or ServerStopped or ServerStarting }) return null;
-        WalPosition? replayed = seen.Server switch
+        if (seen is not { Data: PresentData data, Control: { } control }
+            || seen.Server is not (StandbyServer or ServerStopped or ServerStarting)) return null;
+        WalPosition? from = seen.Server switch
         {
             StandbyServer standby => new(standby.Timeline, standby.ReplayLsn),
             { Recovery.End: { } end } => new(end.Timeline, end.Lsn),
             _ => null,
         };
+        var source = new Source(seen.ActionNumber, data.Incarnation, instance.Controller.Current);
+        if (earlier?.Source == source && (from is null || from.Lsn < earlier.End.Lsn)) from = earlier.End;
         try
         {
-            return LocalWal.Readable(instance.Settings.DataDir, control, replayed, seen.Server.Recovery.FixedTimeline,
-                cancellation);
+            (ReadableWal wal, bool isCut) = LocalWal.Readable(instance.Settings.DataDir, control, from,
+                seen.Server.Recovery.FixedTimeline, BytesPerLook, cancellation);
+            if (isCut) progress = new(source, new(wal.Timeline, wal.End));
+            return isCut ? null : wal;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             return new(default, default, null) { Failure = ErrorText.Of(error) };
         }
     }
+
+    /// <summary>A reading begins again when any of these changes, because the files may have changed too.</summary>
+    private sealed record Source(long ActionNumber, Incarnation Data, Postmaster? Server);
+
+    private sealed record Progress(Source Source, WalPosition End);
 }

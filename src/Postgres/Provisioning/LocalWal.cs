@@ -44,10 +44,12 @@ public static class LocalWal
     /// The replay position of a running standby; null to begin where the control file points.
     /// </param>
     /// <param name="target">The only timeline that recovery follows; unknown for the latest.</param>
+    /// <param name="limitBytes">The reading stops after the first record that ends this far from its start.</param>
     /// <param name="cancellation">Ends the reading.</param>
+    /// <returns>If the limit has cut the reading, a further call can continue from the end of the result.</returns>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public static ReadableWal Readable(string dataDir, ControlData control, WalPosition? replayed, TimelineId target,
-        CancellationToken cancellation)
+    public static (ReadableWal Wal, bool IsCut) Readable(string dataDir, ControlData control, WalPosition? replayed,
+        TimelineId target, long limitBytes, CancellationToken cancellation)
     {
         var timelines = new LocalTimelines(dataDir, control);
         (TimelineId own, Lsn from) = replayed ?? new(timelines.Current, timelines.KnownEnd(timelines.Current));
@@ -60,10 +62,11 @@ public static class LocalWal
         };
         // After a segment switch, the last page of the old segment is empty.
         ulong offset = from.Value % (ulong)control.WalSegmentSizeBytes;
-        _ = reader.Read(offset == 0 ? from : new(from.Value - 1)).Count();
+        bool isCut = reader.Read(offset == 0 ? from : new(from.Value - 1))
+            .Any(record => Lsn.Lag(from, record.End) >= limitBytes);
         return reader.End is { } end
-            ? new(end.Timeline, end.Lsn, reader.NextRecordEnd)
-            : new(own, new(from.Value - offset), null);
+            ? (new(end.Timeline, end.Lsn, reader.NextRecordEnd), isCut)
+            : (new(own, new(from.Value - offset), null), false);
     }
 
     /// <summary>The end of the valid records on the timeline of the control file; null when there are none.</summary>

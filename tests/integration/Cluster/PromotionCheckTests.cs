@@ -84,6 +84,23 @@ public sealed class PromotionCheckTests(SharedCluster shared) : IClassFixture<Sh
         await cluster.VerifyAsync(writer);
     });
 
+    [Fact]
+    public Task Winner_with_a_backlog_that_takes_several_looks_to_read_is_promoted() => RunAsync(async scene =>
+    {
+        (TestCluster cluster, TestNode old, TestNode favorite, _, Writer writer) = scene;
+        await favorite.SqlAsync("SELECT pg_wal_replay_pause()::text");
+        await old.SqlAsync(
+            "SELECT count(pg_logical_emit_message(true, 'padding', repeat('x', 100000))) FROM generate_series(1, 800)");
+        await cluster.ShortenLeaseAsync();
+        await old.SuspendSenderAsync(scene.Other);
+        await WriteLastRowsAsync(scene, reachesOther: false);
+        old.Crash();
+
+        Assert.Same(favorite, await cluster.SuccessorAsync(writer));
+        await RecoverAsync(scene);
+        await cluster.VerifyAsync(writer);
+    });
+
     [Theory]
     [InlineData(Gap.ReplacedSegment)]
     [InlineData(Gap.DamagedRecord)]

@@ -61,9 +61,45 @@ public sealed class WalFilesTests
         var received = new Lsn(boundary.Value + 16384);
         Truncate(server, control, received);
 
-        ReadableWal wal = LocalWal.Readable(server.Settings.DataDir, control, new(new(1), boundary), default, default);
+        (ReadableWal wal, _) =
+            LocalWal.Readable(server.Settings.DataDir, control, new(new(1), boundary), default, long.MaxValue, default);
         Assert.Equal((boundary, true), (wal.End, wal.Reaches(received)));
         Assert.False(wal.Reaches(end));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(100_000)]
+    public async Task Reading_in_pieces_finds_the_same_end_and_the_same_gap(long limitBytes)
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("a");
+        ControlData control = await server.ControlAsync();
+        var random = new Random(1);
+        List<Lsn> ends = [];
+        for (int i = 0; i < 100; i++)
+        {
+            ends.Add(await WriteAsync(server, random.Next(i % 10 == 0 ? 300_000 : 300)));
+            if (i % 40 == 20) await server.SqlAsync("SELECT pg_switch_wal()");
+        }
+        await server.StopAsync(StopMode.Immediate);
+        Assert.True(Read(long.MaxValue).End >= ends[^1]);
+        Assert.Equal(Read(long.MaxValue), Read(limitBytes));
+        Truncate(server, control, ends[50]);
+        Assert.Equal(ends[50], Read(limitBytes).End);
+
+        ReadableWal Read(long limit)
+        {
+            WalPosition from = new(new(1), ends[0]);
+            for (int pieces = 1; ; pieces++)
+            {
+                (ReadableWal wal, bool isCut) =
+                    LocalWal.Readable(server.Settings.DataDir, control, from, default, limit, default);
+                Assert.True(isCut || pieces > 1 || limit == long.MaxValue);
+                if (!isCut) return wal;
+                Assert.True(wal.End > from.Lsn);
+                from = new(wal.Timeline, wal.End);
+            }
+        }
     }
 
     [Fact]
