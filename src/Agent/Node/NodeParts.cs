@@ -71,7 +71,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Ports = new(Instance, voter.Self, wake, Ending);
         Remote = new(voter, Instance, Looks, Log);
         Checkpoints = new(Instance, Looks.Trigger, Log, Ending);
-        WalWriter = new(Instance, Looks.Trigger, Ending);
+        WalWriter = new(Instance, Looks.Trigger, Log, Ending);
         Callbacks = new(Instance, new(loggers));
         Slots = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { Done = duty => TellSlot(duty.Name, duty.Fate) };
         Feeds = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { KeepsFeeds = true };

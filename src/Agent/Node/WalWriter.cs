@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Node;
@@ -5,11 +6,12 @@ using Patroni.Raft.StateMachine.Node;
 namespace Patroni.Raft.Agent.Node;
 
 /// <summary>Executes <see cref="AdvanceWal"/> beside the HA loop. After a failure, the core repeats the order.</summary>
-internal sealed class WalWriter(LocalInstance instance, Action done, CancellationToken ending)
+internal sealed partial class WalWriter(LocalInstance instance, Action done, ILogger log, CancellationToken ending)
 {
     private const long PauseMs = 200;
     private Task work = Task.CompletedTask;
     private long nextMs;
+    private string? lastFailure;
 
     public void Advance(long nowMs)
     {
@@ -22,6 +24,12 @@ internal sealed class WalWriter(LocalInstance instance, Action done, Cancellatio
             ActionOutcome outcome = await ActionOutcome.OfAsync(async () =>
                 new((await instance.Commands.RunAsync(InstanceCommands.AdvanceWal, limit.Token)).Error));
             if (outcome.Failure is null) done();
+            else if (outcome.Failure != lastFailure) LogFailure(outcome.Failure);
+            lastFailure = outcome.Failure;
         });
     }
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL record for the check of a standby's connection cannot be "
+        + "written: {Reason}. That standby becomes synchronous only after the next write")]
+    private partial void LogFailure(string reason);
 }

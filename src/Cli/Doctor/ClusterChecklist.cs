@@ -105,9 +105,19 @@ internal static class ClusterChecklist
             : sync.DegradedSince is not null ? "the synchronous standbys are connected, but stalled or no longer eligible; run 'patroni-raft list'"
             : sync.NotWaiting is [_, ..] exempt
                 ? $"synchronous_commit is off or local for {string.Join("; ", exempt)}, so a failover can lose these commits; set it to on"
-            : conditions.FirstOrDefault(static one => RisksToCommits.Contains(one.Code)) is { } risk
-                ? $"confirmed commits are at risk on {string.Join(", ", risk.Members)}; see the problem {risk.Code} in 'patroni-raft list'"
-            : null);
+            : DescribeRisks(conditions));
+    }
+
+    private static string? DescribeRisks(IEnumerable<Condition> conditions)
+    {
+        string[] risks =
+        [
+            .. conditions.Where(static one => RisksToCommits.Contains(one.Code))
+                .Select(static one => $"{one.Code} (reported by {string.Join(", ", one.Members)})"),
+        ];
+        return risks.Length == 0
+            ? null
+            : $"confirmed commits are at risk because of {string.Join(" and ", risks)}; run 'patroni-raft list' for details";
     }
 
     /// <summary>Compares the addresses to which the voters' host names resolve on this machine.</summary>

@@ -28,6 +28,7 @@ internal static class TakeoverChecks
             state.Leadership is Led && Fitness.HasRecoveryTarget(state, member.Name)
             ? "PostgreSQL runs with a recovery target; restart the member first, which removes the target"
             : null),
+        new("member.foreign-connection", TakeoverPurpose.Switchover, HasForeignConnection),
         new("member.rejects-standbys", TakeoverPurpose.Switchover, RehearsalRules.WhyCommitsWouldBlock),
         new(NoSyncCode, TakeoverPurpose.InPrinciple, IsNeverSynchronous),
         new("member.not-streaming", TakeoverPurpose.Switchover, IsNotStreaming, ObstacleKind.Reconnection),
@@ -72,6 +73,11 @@ internal static class TakeoverChecks
     private static string? IsNeverSynchronous(ClusterState state, Member member) =>
         state.Sync.Leader is not null && !IsSynchronous(state, member) && MemberTags.Of(member.Report) is { NoSync: true } or { NoStream: true }
             ? "nosync or nostream is set, and only a synchronous standby can be elected"
+            : null;
+
+    private static string? HasForeignConnection(ClusterState state, Member member) =>
+        state is { Leadership: Led, Sync.Leader: not null } && member.Connection is { Verdict: ConnectionVerdict.Foreign }
+            ? $"another server or tool replicates under its name; see the problem {ProblemCodes.ForeignConnection}"
             : null;
 
     private static string? IsNotStreaming(ClusterState state, Member member) =>

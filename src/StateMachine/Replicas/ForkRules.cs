@@ -22,7 +22,7 @@ internal static class ForkRules
     private const long RetryMs = 2_000;
 
     /// <summary>Whether only the files can tell. The received position does not count WAL from the archive.</summary>
-    public static bool MayPassFork(NodeView view, StandbyServer standby) =>
+    public static bool NeedsReading(NodeView view, StandbyServer standby) =>
         ForkOf(view.State, standby.Timeline) is { } fork
             && (view.Traits.RestoresFromArchive || !HasReceivedAtMost(standby, fork));
 
@@ -31,7 +31,7 @@ internal static class ForkRules
     /// </summary>
     public static Decision? BeforeRepoint(NodeView view, StandbyServer standby)
     {
-        if (!MayPassFork(view, standby)) return null;
+        if (!NeedsReading(view, standby)) return null;
         Lsn fork = view.State.SwitchPointOf(standby.Timeline)!.Value;
         if (view.Memory.Replication.Reading is not { Wal: var wal } reading) return Read(fork);
         if (Fits(view.State, wal) || (wal.Failure is not null && HasReceivedAtMost(standby, fork))) return null;

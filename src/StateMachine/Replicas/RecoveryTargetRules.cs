@@ -36,8 +36,11 @@ internal static class RecoveryTargetRules
     /// <summary>The problem of such a standby, or null.</summary>
     public static MemberProblem? Problem(NodeObservation world) =>
         world.Server is StandbyServer { RecoveryTarget: { Length: > 0 } target }
-        ? new(ProblemCodes.RecoveryTarget,
-            $"PostgreSQL runs with {target}, so this member is promoted only if no other member can be, "
-            + $"and after a restart without the target; to remove the target now, run: patroni-raft restart {world.Self}")
-        : null;
+            ? new(ProblemCodes.RecoveryTarget, $"PostgreSQL runs with {target}, so {EffectIn(world.State)}; "
+                + $"to remove the target now, run: patroni-raft restart {world.Self}")
+            : null;
+
+    private static string EffectIn(ClusterState state) => state.Settings.IsStandbyCluster
+        ? "its replay ends at that target"
+        : "this member is promoted only if no other member can be, and after a restart without the target";
 }

@@ -21,7 +21,7 @@ internal static class RestartDecisions
             ? RemotePrimary.Name
             : epoch is not null || view.State.Leadership is not Led led || view.Observed.Directory.FollowMark?.IsFor(led.Promotion) != true
             ? null
-            : view.Server is StandbyServer standby && (standby.Upstream is not null || ForkRules.MayPassFork(view, standby))
+            : view.Server is StandbyServer standby && (standby.Upstream is not null || ForkRules.NeedsReading(view, standby))
             ? standby.Upstream
             : ReplicaSources.Upstream(view, led.Lease.Holder);
         return Decision.Do(rule, reason, new RunAction(new RestartAction(epoch, upstream) { TimeoutMs = timeoutMs }));

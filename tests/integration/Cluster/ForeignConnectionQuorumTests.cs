@@ -29,6 +29,18 @@ public sealed class ForeignConnectionQuorumTests(SharedCluster shared) : IClassF
         await SettleAsync();
         await primary.TerminateSenderAsync(standby);
         await SettleAsync();
+        // An orderly reboot and a power loss, first of a standby and then of the primary.
+        foreach (bool isPrimary in new[] { false, true })
+        {
+            TestNode node = await (isPrimary ? cluster.PrimaryAsync() : cluster.ReplicaAsync());
+            await node.StopServiceAsync();
+            node.Start();
+            await SettleAsync();
+            node = await (isPrimary ? cluster.PrimaryAsync() : cluster.ReplicaAsync());
+            node.Crash();
+            node.Start();
+            await SettleAsync();
+        }
         await cluster.SwitchOverAsync();
         await SettleAsync();
 

@@ -73,6 +73,10 @@ public sealed class ForeignConnectionTests(SharedWitnessCluster shared) : IClass
         Assert.NotNull(await primary.AwaitProblemAsync(Foreign));
         await ExcludedAsync(cluster, primary, standby);
         await Wait.UntilAsync("commits to block", () => AreCommitsBlockedAsync(primary));
+        Printed switchover =
+            await cluster.CommandAsync("switchover", "--candidate", standby.Name, "--make-synchronous", "--force");
+        Assert.NotEqual(0, switchover.ExitCode);
+        Assert.Contains(Foreign, switchover.Output + switchover.Error, StringComparison.Ordinal);
         await second.StopAsync();
         await primary.ProblemEndsAsync(Foreign);
     });
@@ -127,12 +131,13 @@ public sealed class ForeignConnectionTests(SharedWitnessCluster shared) : IClass
         standby.Start();
     });
 
-    /// <summary>Fails if any node reports a foreign or an unchecked connection.</summary>
+    /// <summary>Fails if any node reports a problem that puts confirmed commits at risk.</summary>
     internal static BackgroundCheck WatchProblems(TestCluster cluster) => new(async () =>
     {
         ApiAnswer[] answers = await Task.WhenAll(cluster.Nodes.Select(static node => node.GetAsync("/patroni")));
         return answers.SelectMany(static answer => answer.Json?["raft"]?["problems"]?.AsArray() ?? [])
-            .Where(static problem => (string?)problem!["code"] is Foreign or Unchecked)
+            .Where(static problem => (string?)problem!["code"]
+                is Foreign or Unchecked or "replication.recovery-target" or "archive.partial-restore")
             .Select(static problem => $"{problem!["code"]}: {problem["message"]}");
     });
 

@@ -32,6 +32,7 @@ public sealed class RollingUpgradeTests
             Printed scheduled = await cluster.CommandAsync("restart", TestCluster.Scope, "--rolling", "--scheduled", "2099-01-01T03:00:00+00:00", "--force");
             Assert.True(scheduled.ExitCode == 0, scheduled.ToString());
             await using Writer writer = await Writer.StartAsync(cluster);
+            await using BackgroundCheck problems = ForeignConnectionTests.WatchProblems(cluster);
 
             foreach (TestNode node in (TestNode[])[cluster["witness1"], replica, primary])
             {
@@ -57,6 +58,7 @@ public sealed class RollingUpgradeTests
             await cluster.SwitchOverAsync();
             await writer.MoreAsync(50);
             await cluster.VerifyAsync(writer);
+            await problems.VerifyAsync();
         });
     }
 
