@@ -39,11 +39,18 @@ public sealed record ReplicationMemory
     /// </summary>
     public (Epoch Epoch, Lsn End)? Checked { get; init; }
 
+    /// <summary>Where the WAL files ended too early when the standby was last restarted; otherwise null.</summary>
+    public Lsn? GapAtRestart { get; init; }
+
     internal ReplicationMemory Before(NodeAction action) => action switch
     {
         StartStandbyAction start => this with { Upstream = new(start.Upstream, true) },
         FollowAction follow => this with { Upstream = new(follow.Upstream, true) },
-        RestartAction { AsPrimaryUnder: null } restart => this with { Upstream = new(restart.Upstream, true) },
+        RestartAction { AsPrimaryUnder: null } restart => this with
+        {
+            Upstream = new(restart.Upstream, true),
+            GapAtRestart = Reading is { Wal: var wal } && !wal.Reaches(Reading.Received) ? wal.End : null,
+        },
         _ => this,
     };
 

@@ -37,8 +37,9 @@ internal static class StuckReceiverRules
         if (view.Memory.Replication.Reading is not { Wal: var wal })
             return Decision.Do(NodeRule.FollowReadWal,
                 "not streaming; checking that the WAL files hold all received records", new ReadWal());
-        // PostgreSQL does not ask again for WAL that it has received since its start.
-        return wal.Failure is not null || wal.Reaches(standby.EndOfWal)
+        // PostgreSQL does not ask again for WAL that it has received since its start. If the gap returns at the same
+        // position, the upstream sends a bad record, and further restarts would keep ReplayWatch from its verdict.
+        return wal.Failure is not null || wal.Reaches(standby.EndOfWal) || wal.End == view.Memory.Replication.GapAtRestart
             ? null
             : RestartDecisions.Restart(view, NodeRule.FollowWalGap,
                 $"the WAL files end at {wal.End}, although PostgreSQL has received WAL up to "

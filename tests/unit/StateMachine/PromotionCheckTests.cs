@@ -194,6 +194,17 @@ public sealed class PromotionCheckTests
     }
 
     [Theory]
+    [InlineData(2000, "follow.not-streaming")]
+    [InlineData(2500, "follow.wal-gap")]
+    public void A_gap_that_returns_after_the_restart_causes_no_second_one(ulong end, string rule)
+    {
+        NodeView view = Following(Delayed with { EndOfWal = new(3000), Upstream = C }, "{}");
+        ReplicationMemory restarted = view.Memory.Replication with { GapAtRestart = new(2000) };
+        view = view with { Memory = view.Memory with { Replication = restarted } };
+        Assert.Equal(rule, NodeDecisions.Decide(view.WithReadableWal(1, end)).Rule.Id);
+    }
+
+    [Theory]
     [InlineData(Quorum, "follow.not-streaming")]
     [InlineData("""{"synchronous_mode":"quorum","synchronous_mode_strict":true}""", "follow.recovery-target")]
     public void A_standby_keeps_its_target_after_a_failover_unless_commits_wait_for_it(string configuration, string rule) =>
