@@ -51,7 +51,8 @@ internal static class SyncDecisions
             || former.Epoch != lease.Epoch) return null;
         if (view.State.Sync is not { Standbys.IsEmpty: true } alone || alone.Leader != view.Self
             || former.Set.Standbys.Any(member => !view.State.Members.ContainsKey(member.Node))) return null;
-        return MayHaveWritten(view.Observed.Directory.PromotionMark, lease, data) ? null
+        PromotionMark? mark = view.Observed.Directory.PromotionMark;
+        return MayHaveWritten(mark, lease, data) || WasPromotedBefore(view, mark, lease) ? null
             : Decision.Do(NodeRule.LeaderSyncRestore, $"{view.Self} was not promoted and accepted no commits; restoring the previous synchronous set so that its members can be elected",
                 new Propose(new SetSyncState(lease.Epoch, alone.Version, former.Set.Leader, former.Set.Standbys, former.Set.Quorum)));
     }
@@ -62,6 +63,15 @@ internal static class SyncDecisions
     /// </summary>
     private static bool MayHaveWritten(PromotionMark? mark, LeaderLease lease, PresentData data) =>
         mark is not null && (!mark.Epoch.IsKnown || mark.Epoch == lease.Epoch) && !(mark.TimelineBefore.IsKnown && data.NewestWal == mark.TimelineBefore);
+
+    /// <summary>
+    /// A winner that crashed before its promotion was recorded is promoted again, which overwrites the mark. That
+    /// promotion begins on a later timeline than the election saw.
+    /// </summary>
+    private static bool WasPromotedBefore(NodeView view, PromotionMark? mark, LeaderLease lease) =>
+        mark?.Epoch == lease.Epoch
+        && view.State.PendingPromotions?.LastOrDefault(pending => pending.Node == view.Self)?.From is { } elected
+        && mark.TimelineBefore > elected.Timeline;
 
     /// <summary>
     /// A synchronous standby that is about to go says so, as one with <c>nosync</c>, and gives the primary the time for two turns to put another in its place:

@@ -389,10 +389,13 @@ public sealed class SyncKeeperTests
     // It may have acknowledged commits.
     [InlineData("true", true, true, 2, false)]
     [InlineData("true", false, true, 2, false)]
+    // It crashed as a primary, and its second promotion began no timeline.
+    [InlineData("true", true, true, 2, false, 2)]
     public void A_winner_is_alone_before_it_is_promoted_and_leaves_everybody_electable_who_was_before_if_it_wrote_nothing(
-        string mode, bool hadSet, bool isOrdered, uint newestWal, bool isRestored)
+        string mode, bool hadSet, bool isOrdered, uint newestWal, bool isRestored, uint orderedOn = 1)
     {
         TestCluster cluster = Cluster($$"""{"synchronous_mode":{{mode}}}""");
+        if (orderedOn > 1) cluster.Accept(new RaiseFeatureLevel(FeatureLevels.DataSafetyLevel));
         if (hadSet) cluster.Accept(cluster.Sync(0, "b"));
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 1000));
@@ -406,7 +409,7 @@ public sealed class SyncKeeperTests
             return Turn(core, cluster, winner
                 .WithNowMs(now += 100)
                 .WithServer(server)
-                .WithMark(isOrdered ? new(epoch, new(1)) : null)
+                .WithMark(isOrdered ? new(epoch, new(orderedOn)) : null)
                 .WithData(((PresentData)winner.Data) with { NewestWal = new(newestWal) }));
         }
         ServerView standby = Winner(cluster, SyncMemory.Empty).Server;
