@@ -51,7 +51,8 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
             {
                 if (!Same(NeedingRestart(started, path, takesPasswords), NeedingRestart(next.Document, path, takesPasswords)))
                 {
-                    notices.Add($"{path} changed; this takes effect when the agent is restarted");
+                    notices.Add($"{path} changed; this takes effect when the agent is restarted"
+                        + (path == "postgresql.data_dir" ? ". Copy the data only while the service is stopped" : ""));
                 }
             }
 

@@ -10,6 +10,7 @@ using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
@@ -21,6 +22,35 @@ public sealed partial class ActionExecutor
 
     /// <inheritdoc cref="ActionObservation.SourceUse"/>
     public SourceUse SourceUse => sourceUse;
+
+    /// <summary>Why an action would delete, rename or overwrite the files of another member, or null.</summary>
+    private async Task<string?> WhySharedAsync(NodeAction action, ActionContext context, CancellationToken cancellation)
+    {
+        if (SharedLocations is null || action is not (RewindAction or CloneAction or RemoveDataAction or RestoreAction))
+            return null;
+        // Unlike pg_basebackup, the managed repository's method overwrites what it finds in the source's locations.
+        PostgresSettings settings = instance.Settings;
+        IEnumerable<string> restored = action is CloneAction { BaseBackupOnly: false } clone
+            && settings.CreateReplicaMethods.Any(method => method == settings.Repository?.ReplicaMethod)
+            && AddressOf(context.State, clone.Source) is { } source
+                ? await RemoteLocations.TablespacesAsync(source, settings, cancellation)
+                : [];
+        if (await SharedLocations.FindAsync(context.State, restored, cancellation) is not { } shared) return null;
+        // Separate storage would not help a re-clone that has another obstacle, such as a tablespace in the data directory.
+        return action is RemoveDataAction { ReplacedBy: { } leader }
+            ? await WhyNotReplacedByAsync(leader, false, context, cancellation) ?? shared
+            : shared;
+    }
+
+    /// <summary>The error of pg_basebackup would lead an operator to empty a location that has the primary's files.</summary>
+    private async Task<string?> WhyOccupiedAsync(
+        string failure, PostgresAddress source, ClusterState state, CancellationToken cancellation)
+    {
+        if (SharedLocations is null || !failure.Contains("exists but is not empty", StringComparison.Ordinal)) return null;
+        IEnumerable<string> locations = await RemoteLocations.TablespacesAsync(source, instance.Settings, cancellation);
+        return await SharedLocations.FindAsync(state,
+            locations.Where(location => failure.Contains($"\"{location}\"", StringComparison.Ordinal)), cancellation);
+    }
 
     private async Task<ActionOutcome> RewindAsync(RewindAction action, ActionContext context, CancellationToken cancellation)
     {
@@ -67,7 +97,10 @@ public sealed partial class ActionExecutor
                 context.State.SystemIdentifier, action.BaseBackupOnly)
             { Mark = action.Mark },
             done => progress(done.Percent is { } percent ? $"cloning from {source}: {percent} %" : $"cloning from {source}"), cancellation);
-        return OutcomeOf(result);
+        return result is CloneResult.Failed failed
+            && await WhyOccupiedAsync(failed.Reason, address, context.State, cancellation) is { } shared
+                ? new(shared)
+                : OutcomeOf(result);
     }
 
     /// <summary>The marks say where the WAL came from, which a revert does not change, so they move to the new incarnation.</summary>

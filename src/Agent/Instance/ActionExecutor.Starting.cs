@@ -17,6 +17,8 @@ namespace Patroni.Raft.Agent.Instance;
 /// <content>Starts PostgreSQL, and waits for it.</content>
 public sealed partial class ActionExecutor
 {
+    private readonly StartChecker starts = new(instance);
+
     /// <summary>
     /// The names for which commits wait are lost only with their file. Then nothing is acknowledged before they are set anew: others may be elected by the set
     /// in the log.
@@ -73,6 +75,7 @@ public sealed partial class ActionExecutor
         progress("starting PostgreSQL");
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation);
         if (control is null) return (new(error!), false);
+        if ((starts.WhyRefused() ?? WhyDiverged(control, role)) is { } refusal) return (new(refusal), false);
         new RestoredCopy(instance.Settings).Settle(instance.Controller);
         DataDirectory.CorrectMode(instance.Settings.DataDir);
         AttachedDirectories.Learn(instance.Settings, control.SystemIdentifier, control.MajorVersion);
@@ -99,6 +102,7 @@ public sealed partial class ActionExecutor
         }
         if (launch is not LaunchResult.Launched launched) return (new(((LaunchResult.Refused)launch).Reason), false);
         StartProgress result = await WaitStartedAsync(launched.Postmaster, mode, limits, cancellation);
+        if (await starts.FenceIfWrongAsync(result, mode, control) is { } wrong) return (new(wrong), false);
         if (result is StartProgress.Exited exited)
         {
             // The socket lock of a killed server outlasts a rewind or a re-clone, and another process may have its process ID by now.
@@ -109,6 +113,22 @@ public sealed partial class ActionExecutor
         if (result is StartProgress.Ready || PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Starting })
             await files.KeepStartedAsync(CancellationToken.None);
         return (ActionOutcome.Ok, false);
+    }
+
+    /// <summary>The start overwrites the state in the control file, so its evidence must be on disk first.</summary>
+    private string? WhyDiverged(ControlData control, ConfiguredRole role)
+    {
+        var mark = new StandbyMarkFile(instance.Settings.DataDir, self);
+        OutsideChange change = mark.ChangeOf(control);
+        bool isExempt = change == OutsideChange.RanAsPrimary
+            ? instance.OwnsTimeline() == true
+            : CurrentState?.Invoke().LatestPromotion is null;
+        if (change == OutsideChange.None || isExempt) return null;
+        if (change == OutsideChange.RanAsPrimary) mark.NoteWrites();
+        // The candidate of a failover with --accept-data-loss starts without an upstream.
+        return role is ConfiguredRole.Standby { Upstream: null }
+            ? null
+            : "the data was changed without the agent, and no longer matches the cluster's WAL; re-clone this member";
     }
 
     /// <summary>A standby may wait for WAL of its upstream before it is ready: when another leads meanwhile, it is decided anew what becomes of it.</summary>

@@ -221,8 +221,16 @@ public sealed partial class ActionExecutor
         }
     }
 
+    /// <summary>
+    /// The shutdown checkpoint would make the copy look complete. A disk that fails or hangs must not prevent the stop.
+    /// </summary>
+    private async Task MarkReplacedDirectoryAsync(CancellationToken cancellation) => await Task.WhenAny(
+        instance.Jobs.Run("the check for a replaced data directory", () => instance.MarkReplacedDirectory()),
+        Task.Delay(MarkLimit, cancellation));
+
     private async Task<ActionOutcome> RestartAsync(RestartAction action, ActionContext context, CancellationToken cancellation)
     {
+        if (starts.WhyRefused() is { } refusal) return new($"PostgreSQL was left as it is, because {refusal}");
         if (context.Status is not null) await instance.Configuration.KeepRunningAsync(instance.Commands, QueryLimit, cancellation);
         ActionOutcome stop = await StopAsync(new(false), context, cancellation);
         if (instance.Controller.VerifyStopped() is not { } proof) return stop;

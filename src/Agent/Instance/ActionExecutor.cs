@@ -74,6 +74,7 @@ public sealed partial class ActionExecutor(
 {
     private static readonly TimeSpan HandoverLook = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan ArchiverLook = TimeSpan.FromMilliseconds(5), LibraryPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MarkLimit = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RunStateLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan LeadershipPoll = TimeSpan.FromSeconds(1);
 
@@ -122,6 +123,9 @@ public sealed partial class ActionExecutor(
     /// <summary>Keeps the unarchived WAL that an action would lose.</summary>
     public BacklogManager? Backlog { get; init; }
 
+    /// <summary>Protects the files of other members.</summary>
+    internal SharedLocationMonitor? SharedLocations { get; init; }
+
     /// <summary>Runs a job of a major upgrade.</summary>
     public Func<UpgradeOrder, ClusterState, CancellationToken, Task<ActionOutcome>> RunUpgradeJob { get; init; } =
         static (_, _, _) => throw new InvalidOperationException("This executor runs no major upgrade.");
@@ -135,7 +139,13 @@ public sealed partial class ActionExecutor(
         exchangesData = action is RestartAction { TakesRestored: true };
         try
         {
+            if (action is StopAction) await MarkReplacedDirectoryAsync(cancellation);
             if (action is not StopAction && WhyNotOurs() is { } reason) return new(reason);
+            if (await WhySharedAsync(action, context, cancellation) is { } shared)
+            {
+                LogFailed(name, shared);
+                return new(shared);
+            }
             // An agent that was killed while it took restored data left names between two steps, and no tool that fills tablespaces gets by those.
             if (action is RewindAction or CloneAction or RemoveDataAction) new RestoredCopy(instance.Settings).Settle(instance.Controller);
             if (action is RewindAction or CloneAction or RemoveDataAction or RestoreAction && Backlog is not null)

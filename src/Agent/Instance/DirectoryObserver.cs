@@ -33,6 +33,9 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
     private int inspectedFiles;
     private (Postmaster Postmaster, PresentData Data, ControlData? Control)? inUse;
     private (TimelineId Timeline, ImmutableArray<TimelineFork> Forks, ImmutableArray<SwitchNote> Notes) history = (default, [], []);
+    private (Postmaster? Running, long InspectedAtMs, Incarnation Data) recorded;
+
+    private StandbyMarkFile StandbyMark => new(instance.Settings.DataDir, self);
 
     /// <summary>Whether an action of the agent may be changing the directory.</summary>
     internal Func<bool> IsActionRunning { get; set; } = static () => false;
@@ -141,6 +144,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
                 ShutDownCleanly = false,
                 IsUnused = false,
                 NeverConsistent = false,
+                OutsideChange = ChangeOf(data, status),
                 SystemIdentifier = status.SystemIdentifier,
                 NewestWal = newest,
             };
@@ -188,6 +192,41 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
             // A disk that is full or fails, which its probe says: the mark is written at a later look, and nothing that needs it is done before.
         }
     }
+
+    /// <summary>
+    /// Updates what the next agent must know about the directory. This follows the look, so that no decision waits for
+    /// the disk.
+    /// </summary>
+    internal void KeepRecords(ServerView server)
+    {
+        if (Data is not PresentData data) return;
+        Postmaster? running = instance.Controller.Current;
+        if (recorded != (running, inspectedAtMs, data.Incarnation))
+            instance.Managed?.Record(instance.Settings.DataDir, running);
+        recorded = (running, inspectedAtMs, data.Incarnation);
+        try
+        {
+            if (instance.MarkReplacedDirectory() || IsActionRunning() || instance.OwnsTimeline() is not { } owns) return;
+            if (owns)
+            {
+                if (instance.IsLeftToOperator() || !StandbyMark.RemoveFromPrimary((server as PrimaryServer)?.Timeline)) return;
+                if (data.OutsideChange is OutsideChange.RanAsPrimary or OutsideChange.ReplacedRunningServer)
+                    Data = data with { OutsideChange = OutsideChange.None };
+            }
+            else if (data.OutsideChange == OutsideChange.RanAsPrimary) StandbyMark.NoteWrites();
+            else if (IsManaged && server is StandbyServer standby) StandbyMark.NoteStandby(standby.Timeline);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // The probe reports the disk. The next look tries again, and a start records the evidence itself.
+        }
+    }
+
+    /// <summary>Somebody may have started a standby's data as a primary since the files were read.</summary>
+    private OutsideChange ChangeOf(PresentData data, InstanceStatus status) =>
+        data.OutsideChange is not (OutsideChange.None or OutsideChange.WalReset) ? data.OutsideChange
+        : !status.InRecovery && instance.OwnsTimeline() != true ? StandbyMark.ChangeOf(status.Timeline)
+        : OutsideChange.None;
 
     /// <summary>The history of a timeline, oldest first; empty while it cannot be read.</summary>
     internal ImmutableArray<TimelineFork> History(TimelineId timeline)
@@ -288,7 +327,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
     private PresentData Present(ControlData control)
     {
         string directory = instance.Settings.DataDir;
-        TimelineId timeline = control.MinRecoveryEndTimeline > control.CheckpointTimeline ? control.MinRecoveryEndTimeline : control.CheckpointTimeline;
+        TimelineId timeline = control.Timeline;
         // An operator may have emptied the directory while pg_controldata ran. Restore tools refuse a directory that has a file.
         if (!File.Exists(Path.Combine(directory, "global", "pg_control"))) throw new IOException("its files were removed during the inspection");
         Incarnation incarnation = instance.IsLeftToOperator() ? DataIncarnation.Read(directory, self) : DataIncarnation.ReadOrDraw(directory, self);
@@ -306,6 +345,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
             NewestWal = newest,
             NeverConsistent = DataDirectory.WasNeverStarted(directory),
             IsBackup = DataDirectory.IsRestoredBackup(directory),
+            OutsideChange = StandbyMark.ChangeOf(control),
         };
     }
 }

@@ -99,6 +99,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                     seen = seen with { ProgramVersion = (await ServerBinaries.MajorVersionAsync(instance.Settings, cancellation)).Version ?? 0 };
                 directory.KeepMark();
                 publish(Marked(seen));
+                directory.KeepRecords(seen.Server);
                 passFile.Look(seen.Server, IsActionRunning(), cancellation);
                 failures = 0;
             }
@@ -221,7 +222,9 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     /// <param name="proof">The proof, or null.</param>
     /// <param name="left">What the last scan found.</param>
     public static ServerView WithoutPostmaster(VerifiedStopped? proof, InstanceProcesses left) =>
-        proof is not null ? new ServerStopped() : left.IsEmpty ? new ServerStarting(BootClock.NowMs) : new ServerRemnants(left.All.Length);
+        proof is not null ? new ServerStopped()
+        : left.IsEmpty ? new ServerStarting(BootClock.NowMs)
+        : new ServerRemnants(left.All.Length) { HiddenPostmaster = left.ForeignPostmaster };
 
     /// <summary>
     /// What refuses its agent and says itself that it is up (postmaster.pid) is up, and its role is that of its control file, which is read without a login;

@@ -6,6 +6,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
@@ -52,6 +53,24 @@ public sealed class LocalInstance : IAsyncDisposable
     public RunningCalls ArchiveCalls => new(Settings.DataDir, guard.Files.Directory);
     /// <summary>Knows which volumes must be mounted; null where the directory is only observed.</summary>
     public DataVolumes? Volumes { get; init; }
+
+    /// <summary>Remembers the directory for the next agent; null where the directory is only observed.</summary>
+    public ManagedDirectory? Managed { get; init; }
+
+    /// <summary>See <see cref="StateMachine.DataSafety.DivergedDataRules.OwnsTimeline"/>; null while that is unknown.</summary>
+    public Func<bool?> OwnsTimeline { get; init; } = static () => null;
+
+    /// <summary>Whether a mount, a rename or a changed link has replaced the running server's directory.</summary>
+    public bool IsDirectoryReplaced =>
+        Controller.Current is { } running && DirectoryIdentity.IsReplaced(Settings.DataDir, running.Pid);
+
+    /// <summary>Marks the directory that has replaced the running server's. Returns whether there is one.</summary>
+    public bool MarkReplacedDirectory()
+    {
+        if (!IsDirectoryReplaced) return false;
+        new StandbyMarkFile(Settings.DataDir, Settings.Name).NoteReplacement(sparesBackup: false);
+        return true;
+    }
 
     /// <summary>Settings in force.</summary>
     public PostgresSettings Settings => parts.Settings;

@@ -1,4 +1,6 @@
 using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 
@@ -9,9 +11,17 @@ public sealed class AgentRestart
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
     private readonly Voter voter;
+    private readonly DirectoryIdentity? raftDirectory;
     private volatile Request? request;
 
-    internal AgentRestart(Voter voter) => this.voter = voter;
+    internal AgentRestart(Voter voter)
+    {
+        this.voter = voter;
+        raftDirectory = DirectoryIdentity.Of(voter.Configuration.Current.Raft.DataDirectory);
+    }
+
+    /// <summary>The postmaster that the next agent must take over, or null.</summary>
+    internal Func<Postmaster?> RunningServer { get; set; } = static () => null;
 
     /// <summary>Says why the installed program would not start, or null.</summary>
     public Func<CancellationToken, Task<string?>> CheckProgram { get; set; } = static _ => Task.FromResult<string?>(null);
@@ -35,7 +45,8 @@ public sealed class AgentRestart
     /// <param name="cancellation">Withdraws the request.</param>
     public async Task<string?> RequestAsync(TimeSpan limit, Func<string> activity, CancellationToken cancellation)
     {
-        if ((await CheckProgram(cancellation) ?? await WhyQuorumIsLostAsync(cancellation)) is { } obstacle) return obstacle;
+        string? obstacle = WhyMoved() ?? await CheckProgram(cancellation) ?? await WhyQuorumIsLostAsync(cancellation);
+        if (obstacle is not null) return obstacle;
         var mine = new Request((long)limit.TotalMilliseconds, new(TaskCreationOptions.RunContinuationsAsynchronously));
         if (Interlocked.CompareExchange(ref request, mine, null) is not null) return "another restart of the agent is in progress; wait for its end";
         voter.Mailbox.Wake();
@@ -48,6 +59,20 @@ public sealed class AgentRestart
 
     /// <summary>False if the request was withdrawn first.</summary>
     internal bool Grant() => request?.Answer.TrySetResult(true) == true;
+
+    /// <summary>A copy of a directory that is in use lacks the latest commits or votes.</summary>
+    private string? WhyMoved()
+    {
+        if (voter.Configuration.ReadNext() is not { } next) return null;
+        const string HowToMove = "To move it, stop the service, copy the directory, set the new path, and start the "
+            + "service. See 'Move a node's data to a new disk' in docs/maintenance.md";
+        if (next.Postgresql is { DataDirectory: var data } && RunningServer() is { } server
+            && DirectoryIdentity.OtherThan(data, server.Pid) is not null)
+            return $"postgresql.data_dir ({data}) is not the directory in which PostgreSQL runs. {HowToMove}";
+        return DirectoryIdentity.Of(next.Raft.DataDirectory) != raftDirectory
+            ? $"raft.data_dir ({next.Raft.DataDirectory}) is not the directory that the agent uses. {HowToMove}"
+            : null;
+    }
 
     /// <summary>Only the leader's agent can extend the lease, which otherwise depends on the remaining voters.</summary>
     private async Task<string?> WhyQuorumIsLostAsync(CancellationToken cancellation)

@@ -68,9 +68,9 @@ internal sealed partial class Fencing : IDisposable
     }
 
     /// <summary>Fences beside whatever runs: a hung action must not delay it.</summary>
-    /// <param name="givesUpStart">See <see cref="Fence.GivesUpStart"/>.</param>
-    /// <param name="context">What that start was decided from.</param>
-    public void Begin(string? givesUpStart, string context)
+    /// <param name="order">The order.</param>
+    /// <param name="context">What the start that it gives up was decided from.</param>
+    public void Begin(Fence order, string context)
     {
         if (Interlocked.Exchange(ref ordered, 1) == 1) return;
         _ = Task.Run(async () =>
@@ -78,6 +78,7 @@ internal sealed partial class Fencing : IDisposable
             string reason;
             try
             {
+                if (order.KillsHidden) controller.KillHiddenPostmaster();
                 FenceReport report = await controller.FenceAsync(Limit);
                 reason = report.Proof is null ? $"{report.Left} could not be killed" : "PostgreSQL was killed by automatic fencing";
                 // A look takes longer than a fence that finds nothing: without this each would make the look before it outdated, and the next one due.
@@ -88,7 +89,7 @@ internal sealed partial class Fencing : IDisposable
                 // Whatever it was, no thread for it above all: ordered again by the next turn that still sees a reason.
                 reason = $"fencing failed: {ErrorText.Of(error)}";
             }
-            ActionResult result = givesUpStart is null
+            ActionResult result = order.GivesUpStart is not { } givesUpStart
                 ? new(ActionKind.Stop, false, reason, BootClock.NowMs, "")
                 : new(ActionKind.StartPrimary, false, $"{givesUpStart}; {reason}", BootClock.NowMs, context);
             actions.End(result, () => Volatile.Write(ref ordered, 0));

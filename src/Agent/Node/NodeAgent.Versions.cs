@@ -44,6 +44,9 @@ public sealed partial class NodeAgent : IDriver
         NodeParts own = parts;
         // Before the lease file is read and the guard is spoken to: both may be those of another agent's primary.
         if ((own.Guard.Prepare() ?? own.Alone.Take()) is { } problem) return problem;
+        // Before the first turn, which may release the lease.
+        string group = Voter.Raft.ClusterId.ToString();
+        if (FormerServerFence.Run(own.Instance.Managed!, own.Instance.Settings, group, own.Log) is { } former) return former;
         if (StateDirectory.Prepare(own.Instance.Settings.StateDirectory) is { } open) LogOpen(own.Log, open);
         if (own.Fencing.Inherit() is { } left) driver.Inherit(left);
         own.Guard.Start();

@@ -59,6 +59,8 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         parts = new(Voter, guardCommand, upgrades, () => driver!.State.Lease.Keeper.Held);
         configuration.TlsChanged += parts.Configuration.TakeAgain;
         raft.HideSocket = new SocketHider(() => parts.Instance.Settings.DataDir).Set;
+        raft.FindMarker = FindMarker;
+        AgentRestart.RunningServer = () => parts.Instance.Controller.Current;
         Backups = new(configuration, cluster, Voter.Proposer, new(configuration, cluster, raft), Voter.Jobs,
             () => Snapshot.IsPrimary(BootClock.NowMs), loggers.CreateLogger<BackupManager>());
         driver = new(parts, Voter, Backups, ended, null);
@@ -108,6 +110,18 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         if (!parts.Fencing.IsArmed) parts.Watchdog.Disable();
         parts.Guard.End(EndLimit);
         return code ?? 1;
+    }
+
+    private bool? FindMarker(string member, long token)
+    {
+        try
+        {
+            return LocationMarkers.Has(parts.Instance.Settings, new(member), token);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
     }
 
     /// <summary>Sends SIGHUP to PostgreSQL. Returns false if it is not running.</summary>

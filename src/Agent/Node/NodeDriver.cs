@@ -148,7 +148,7 @@ internal sealed partial class NodeDriver(
                 parts.Actions.Running?.Cancel();
                 break;
             case Fence order:
-                parts.Fencing.Begin(order.GivesUpStart, ActionContexts.ContextOf(view.State));
+                parts.Fencing.Begin(order, ActionContexts.ContextOf(view.State));
                 break;
             case RefuseRequest refusal:
                 parts.Requests.Change(requests => requests.Refuse(refusal.Reason, BootClock.NowMs));

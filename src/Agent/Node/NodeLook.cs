@@ -32,7 +32,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private readonly CollationMonitor collations = new(parts.Instance, parts.Ending);
     private readonly RehearsalMonitor rehearsals =
-        new(parts.Instance, voter.Configuration, parts.Poolers, parts.Configuration.TakeAgain, parts.Ending);
+        new(parts.Instance, voter.Configuration, parts.Poolers, parts.SharedLocations, parts.Configuration.TakeAgain,
+            parts.Ending);
     private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync);
     private readonly AdvisoryMonitor advisories = new();
     private readonly BootstrapEditTracker bootstrapEdits = new();

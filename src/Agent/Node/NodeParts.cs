@@ -8,6 +8,7 @@ using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -39,7 +40,11 @@ internal sealed class NodeParts : IAsyncDisposable
         Instance = new(settings, Guard, loggers)
         {
             Volumes = new(files.Current.Raft.DataDirectory, MountTable.Host),
+            Managed = new(files.Current.Raft.DataDirectory, voter.Self),
             IsLeftToOperator = IsStoppedInPause,
+            OwnsTimeline = () => voter.Cluster.Current is { IsCurrent: true, State: var state }
+                ? DivergedDataRules.OwnsTimeline(state, voter.Self)
+                : null,
             Jobs = voter.Jobs,
         };
         Alone = new(Guard.Files);
@@ -55,10 +60,12 @@ internal sealed class NodeParts : IAsyncDisposable
         Space = new(Instance, Backlog, () => Actions.Running is null, wake, Ending);
         Restores = new(Instance, Looks.Trigger, Ending);
         Stops = new(Instance, wake, Ending);
+        SharedLocations = new(Instance, (address, token) => voter.Raft.FindMarkerAsync(address, voter.Self.Value, token));
         Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
             loggers.CreateLogger<ActionExecutor>())
         {
             Backlog = Backlog,
+            SharedLocations = SharedLocations,
             CurrentState = () => voter.Cluster.Current.State,
             HideSocket = (address, isHidden) => voter.Raft.HideSocketAsync(address, voter.Self.Value, isHidden),
             WhyNotOurs = () => Owner.Look().Problem ?? Instance.Volumes.WhyMissing(Instance.Settings),
@@ -99,6 +106,7 @@ internal sealed class NodeParts : IAsyncDisposable
     public ActionSlot Actions { get; }
     public ActionExecutor Executor { get; }
     public BacklogManager Backlog { get; }
+    public SharedLocationMonitor SharedLocations { get; }
     public SpaceManager Space { get; }
     public RestoreManager Restores { get; }
     public StopPreparer Stops { get; }

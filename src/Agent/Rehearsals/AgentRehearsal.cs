@@ -30,7 +30,12 @@ internal static class AgentRehearsal
             return $"{source} is missing, unreadable or invalid; correct the file, and check it with 'patroni-raft --validate-config {source}'";
         NodeConfiguration running = store.Current;
         if (ChangedIdentity(running, next) is { } identity)
-            return $"{source} has another {identity}; undo the edit, or finish the change and restart the agent";
+        {
+            string finish = identity.EndsWith("data_dir", StringComparison.Ordinal)
+                ? "stop the service, copy the directory while it is stopped, and start the service"
+                : "finish the change and restart the agent";
+            return $"{source} has another {identity}; undo the edit, or {finish}";
+        }
         return ChangedAccess(running, next) is { } access
             ? $"{source} has a change of {access} that is not in effect; undo the edit, or run 'patroni-raft reload CLUSTER MEMBER'"
             : null;

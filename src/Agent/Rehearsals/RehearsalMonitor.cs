@@ -22,10 +22,12 @@ namespace Patroni.Raft.Agent.Rehearsals;
 /// <param name="instance">The instance.</param>
 /// <param name="configuration">The configuration of the agent.</param>
 /// <param name="poolers">Logs in to the poolers.</param>
+/// <param name="shared">Asks the other members about this member's storage.</param>
 /// <param name="rewriteFiles">Has the configuration files written again. Called from any thread.</param>
 /// <param name="ending">Ends the rehearsals.</param>
 internal sealed class RehearsalMonitor(
-    LocalInstance instance, ConfigurationStore configuration, PoolerKeeper poolers, Action rewriteFiles, CancellationToken ending)
+    LocalInstance instance, ConfigurationStore configuration, PoolerKeeper poolers, SharedLocationMonitor shared,
+    Action rewriteFiles, CancellationToken ending)
 {
     private const long UrgentPauseMs = 1_000;
     private const int RepairLooks = 20, RepairPauseMs = 250;
@@ -37,6 +39,8 @@ internal sealed class RehearsalMonitor(
         "check the mount of the repository on this machine", ending);
     private readonly RehearsalJob files = new(instance.Jobs, "the rehearsal of the member's files", ProblemCodes.AgentFiles,
         "check the mounts of the configuration file, the Raft directory and the data", ending);
+    private readonly RehearsalJob locations = new(instance.Jobs, "the check for shared storage", ProblemCodes.SharedLocation,
+        "check the mounts of the tablespaces and the WAL directory", ending);
     private readonly RehearsalJob units = new(instance.Jobs, "the rehearsal of the systemd units", ProblemCodes.OtherUnit,
         "check whether systemctl answers", ending);
     private readonly RehearsalJob proxies = new(instance.Jobs, "the rehearsal of the proxies", ProblemCodes.PoolerLogin,
@@ -84,6 +88,8 @@ internal sealed class RehearsalMonitor(
         bool mayStart = !isBusy && seen.Status is not null;
         Continue(logins, cancellation => RehearseLoginsAsync(settings, state, cancellation));
         Continue(files, cancellation => RehearseFilesAsync(settings, state, cancellation));
+        Continue(locations, async cancellation =>
+            [await shared.FindAsync(state, [], cancellation) is { } found ? new(ProblemCodes.SharedLocation, found) : null]);
         Continue(units, cancellation => systemd.RunAsync(settings, cancellation));
         if (state.Proxies != knownProxies) proxies.Reset();
         knownProxies = state.Proxies;
@@ -91,7 +97,7 @@ internal sealed class RehearsalMonitor(
         ImmutableArray<RehearsalFailure> results =
         [
             .. server.Results, .. logins.Results, .. LookAtRepository(settings, state, mayStart), .. files.Results,
-            .. units.Results, .. proxies.Results,
+            .. locations.Results, .. units.Results, .. proxies.Results,
         ];
         return results.IsEmpty ? RehearsalObservation.None
             : RehearsalObservation.Of(results) with { NeedsRestart = LoginsFail && !wasRestartInVain, UpstreamAccepts = upstreamAccepts };

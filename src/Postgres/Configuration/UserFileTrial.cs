@@ -77,7 +77,12 @@ internal static partial class UserFileTrial
 
     /// <summary>What a file and all that it includes set a parameter to; null when they do not.</summary>
     internal static string? ValueOf(string path, string name) =>
-        Read(path, 0)?.FindLast(line => line.Sets(name)) is { } line ? Unquote(Setting().Match(line.Text).Groups[2].Value) : null;
+        LinesOf(path, name).Select(static line => line.Value).LastOrDefault();
+
+    /// <summary>The places where a file and its includes set a parameter, in PostgreSQL's order.</summary>
+    internal static IEnumerable<(string File, string Value)> LinesOf(string path, string name) =>
+        (Read(path, 0) ?? []).Where(line => line.Sets(name))
+            .Select(static line => (line.File, Unquote(Setting().Match(line.Text).Groups[2].Value)));
 
     /// <summary>All parameters that a text sets in which nothing is included.</summary>
     internal static ImmutableSortedDictionary<string, string> ValuesIn(string text) =>

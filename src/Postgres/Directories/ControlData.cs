@@ -49,6 +49,8 @@ public sealed record ControlData
     public required bool DataChecksums { get; init; }
     /// <summary>wal_log_hints setting.</summary>
     public required bool WalLogHints { get; init; }
+    /// <summary>Whether the last server ran with wal_level = minimal.</summary>
+    public bool HasMinimalWal { get; init; }
     /// <summary>The settings that a standby may not have lower than its primary had.</summary>
     public required StandbyLimits Limits { get; init; }
     /// <summary>Major version from PG_VERSION, for example 15.</summary>
@@ -59,6 +61,16 @@ public sealed record ControlData
 
     /// <summary>Whether pg_rewind can work on it (manual, pg_rewind, "Warnings").</summary>
     public bool AllowsRewind => DataChecksums || WalLogHints;
+
+    /// <summary>The highest timeline that the control file names.</summary>
+    public TimelineId Timeline => MinRecoveryEndTimeline > CheckpointTimeline ? MinRecoveryEndTimeline : CheckpointTimeline;
+
+    /// <summary>Whether pg_resetwal wrote it. No server can run with the two values that the tool sets.</summary>
+    public bool WasReset => HasMinimalWal && Limits.MaxWalSenders > 0;
+
+    /// <summary>Whether the directory last ran without standby.signal or recovery.signal.</summary>
+    public bool RanAsPrimary => State is ClusterRunState.InCrashRecovery or ClusterRunState.InProduction
+        or ClusterRunState.ShuttingDown or ClusterRunState.ShutDown;
 
     /// <summary>Whether the directory last ran as a standby.</summary>
     public bool WasInRecovery => State is ClusterRunState.ShutDownInRecovery or ClusterRunState.InArchiveRecovery && MinRecoveryEnd.IsValid;
@@ -85,6 +97,7 @@ public sealed record ControlData
             WalSegmentSizeBytes = (int)fields.Number("Bytes per WAL segment"),
             DataChecksums = fields.Number("Data page checksum version") != 0,
             WalLogHints = fields.Text("wal_log_hints setting") == "on",
+            HasMinimalWal = fields.Text("wal_level setting") == "minimal",
             Limits = new(
                 (int)fields.Number("max_connections setting"),
                 (int)fields.Number("max_worker_processes setting"),

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 
@@ -155,6 +156,10 @@ public sealed partial class InstanceController : IDisposable
             {
                 if (file.State is PostmasterState.Ready or PostmasterState.Standby) return new StartProgress.Ready();
                 shutdown.Attach();
+            }
+            else if (DirectoryIdentity.OtherThan(DataDir, postmaster.Pid) is { } other)
+            {
+                return new StartProgress.Elsewhere(other);
             }
             if (Stopwatch.GetElapsedTime(begin) >= timeout) return new StartProgress.StillStarting();
             await Task.WhenAny(postmaster.Exited, Task.Delay(ReadyPoll, cancellation));
@@ -338,6 +343,23 @@ public sealed partial class InstanceController : IDisposable
         }
 
         TimeSpan Signalled() => fence.Killed == 0 ? TimeSpan.Zero : Stopwatch.GetElapsedTime(begin, fence.Signalled);
+    }
+
+    /// <summary>
+    /// Kills a server that runs as this user under another group. The kernel hides its working directory, so
+    /// postmaster.pid must prove that it is this instance: by the directory, and by a start time that is not stale.
+    /// </summary>
+    public void KillHiddenPostmaster()
+    {
+        const int MsPerTick = 10, RoundingMs = 2_000;
+        if (PostmasterPidFile.Read(DataDir) is not { StartedAt: { } written } file || Scan().ForeignPostmaster != file.Pid
+            || DirectoryIdentity.Of(file.DataDir) != DirectoryIdentity.Of(DataDir)) return;
+        using ProcessWatch? watch = ProcessWatch.TryOpen(file.Pid);
+        if (watch is null) return;
+        long ageMs = BootClock.NowMs - ((long)watch.StartTicks * MsPerTick);
+        if (written < DateTimeOffset.UtcNow.AddMilliseconds(-ageMs - RoundingMs)) return;
+        var hidden = new Postmaster(watch, null, 0, new(DataDir, isLaunch: false));
+        lock (fenceGate) fence.Strike(hidden, 0);
     }
 
     /// <summary>

@@ -121,6 +121,8 @@ public abstract record StartProgress
     private StartProgress() { }
     /// <summary>Accepts connections (or, without hot standby, replays).</summary>
     public sealed record Ready : StartProgress;
+    /// <summary>The postmaster works in another data directory, and must be killed.</summary>
+    public sealed record Elsewhere(string DataDir) : StartProgress;
     /// <summary>The postmaster has exited; its log says why.</summary>
     /// <param name="Exit">How.</param>
     /// <param name="LastLogLines">The end of its output; nothing of an earlier postmaster.</param>

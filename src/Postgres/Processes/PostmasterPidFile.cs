@@ -24,6 +24,8 @@ public enum PostmasterState
 /// <param name="State">Its progress.</param>
 public sealed record PostmasterPidFile(int Pid, bool IsStandalone, DateTimeOffset? StartedAt, PostmasterState State)
 {
+    /// <summary>The data directory in which it was started; empty when the file does not say.</summary>
+    public string DataDir { get; init; } = "";
     /// <summary>The port it listens on; 0 when the file does not say.</summary>
     public int Port { get; init; }
     /// <summary>The first directory with a socket of it; empty when there is none, or none yet.</summary>
@@ -76,6 +78,7 @@ public sealed record PostmasterPidFile(int Pid, bool IsStandalone, DateTimeOffse
             : PostmasterState.Unknown;
         return new(Math.Abs(pid), pid < 0, started, state)
         {
+            DataDir = lines.Length > 1 ? lines[1] : "",
             Port = lines.Length > 3 && int.TryParse(lines[3].Trim(), NumberStyles.None, CultureInfo.InvariantCulture, out int port) ? port : 0,
             SocketDirectory = lines.Length > 4 ? lines[4].Trim() : "",
             SharedMemoryId = lines.Length > 6 && lines[6].Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, var segment]

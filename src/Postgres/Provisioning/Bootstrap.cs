@@ -194,6 +194,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         if (control is null) return error;
         DataDirectory.CorrectMode(settings.DataDir);
         BarmanEdits.UndoForNewCluster(settings.DataDir);
+        DataDirectorySetting.DisableCopied(settings);
+        if (DataDirectorySetting.WhyRefused(settings) is { } other) return other;
         bool keepsRecovery = settings.CustomBootstrap is { KeepExistingRecoveryConf: true };
         if (settings.CustomBootstrap is { RecoveryConf.IsEmpty: false } || (keepsRecovery && SignalFiles.HasStandby(settings.DataDir)))
             SignalFiles.RequestRecovery(settings.DataDir);
@@ -244,6 +246,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         await controller.WaitReadyAsync(postmaster, limit, cancellation) switch
         {
             StartProgress.Exited exited => exited.Why,
+            StartProgress.Elsewhere other => $"PostgreSQL started in {other.DataDir} instead of {settings.DataDir}",
             StartProgress.StillStarting => $"PostgreSQL was not ready within {limit.TotalSeconds:0.#} s (postgresql.pg_ctl_timeout)",
             _ => null,
         };

@@ -181,6 +181,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     /// <summary>Saves the discarded WAL, brings an intact directory to a clean shutdown and writes the mark; returns what went wrong.</summary>
     private async Task<string?> PrepareAsync(PostgresAddress leader, TimelineHistory history, ControlData control, long growth, CancellationToken cancellation)
     {
+        if (!control.IsCleanShutdown && DataDirectorySetting.WhyRefused(settings) is { } other) return other;
         DataDirectory.CorrectMode(settings.DataDir);
         // The copy must leave the space that pg_rewind needs.
         await new DiscardedWalSaver(settings, logger) { ReserveBytes = DiscardedWalSaver.DefaultReserveBytes + growth }
@@ -197,6 +198,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             if (isStandby) (work with { IsRecoveringStandby = true }).Write(settings.StateDirectory);
             try
             {
+                new StandbyMarkFile(settings.DataDir, settings.Name).Remove();
                 SignalFiles.RemoveRecovery(settings.DataDir);
                 if (await RecoverAsync(control, cancellation) is { } failure) return failure;
             }

@@ -27,6 +27,11 @@ public static class StartFiles
     /// <summary>Whether this user cannot read a file. A path that was not valid UTF-8 cannot be checked.</summary>
     public static bool IsUnreadable(string path) => !path.Contains('\uFFFD') && Libc.Access(path, Read) != 0;
 
+    /// <summary>The obstacle while another directory has taken the place of the running server's.</summary>
+    public static string WhenReplaced(PostgresSettings settings) =>
+        $"a mount or a changed link has replaced {settings.DataDir} under the running server, and the copy cannot be "
+        + "started; undo that change, and move the data with the service stopped";
+
     /// <summary>Checks the data directory, its tablespaces and the state directory.</summary>
     internal static IEnumerable<string> OfDirectories(PostgresSettings settings)
     {
@@ -48,7 +53,8 @@ public static class StartFiles
         foreach (string location in AttachedDirectories.Links(settings.DataDir).Where(static link => !link.IsWal).Select(static link => link.Target))
         {
             if (Libc.Access(location, Read) != 0 || !Directory.EnumerateDirectories(location, "PG_*").Any())
-                yield return $"the tablespace in {location} is missing or unreadable; mount its file system, and give it to user {user}";
+                yield return $"the tablespace in {location} is missing or unreadable; mount its file system, "
+                    + $"and give it to user {user}. If the storage is new, re-clone this member";
         }
     }
 

@@ -75,8 +75,11 @@ public sealed class StartRehearsal
 
     private async Task<string?> WhyNoStartAsync(PostgresSettings settings, ServerFacts? server, CancellationToken cancellation)
     {
+        if (PostmasterPidFile.Read(settings.DataDir) is { } file && DirectoryIdentity.IsReplaced(settings.DataDir, file.Pid))
+            return StartFiles.WhenReplaced(settings);
         string? cause = await WhyNoProgramAsync(settings, server?.Major, cancellation)
-            ?? StartFiles.OfDirectories(settings).FirstOrDefault() ?? WhyNoPort(settings);
+            ?? StartFiles.OfDirectories(settings).FirstOrDefault() ?? DataDirectorySetting.WhyRefused(settings)
+            ?? WhyNoPort(settings);
         if (cause is not null) return WouldNotStart + cause;
         if (server is null) return null;
         if (StartFiles.OfParameters(settings, server.NextStart).FirstOrDefault() is { } path) return WouldNotStart + path;

@@ -281,6 +281,8 @@ public sealed partial class RaftNode
 
         public string? HideSocket(string member, bool isHidden) => node.HideSocket(member, isHidden);
 
+        public bool? FindMarker(string member, long token) => node.FindMarker(member, token);
+
         public Task<ImmutableHashSet<string>> ProbeAsync(CancellationToken cancellation) => node.ProbeAsync(cancellation);
 
         public void Move(string transport) => node.Order(node.Find(transport));

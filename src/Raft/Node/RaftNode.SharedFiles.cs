@@ -6,7 +6,7 @@ namespace Patroni.Raft.Raft.Node;
 public sealed partial class RaftNode
 {
     private const int ChunkBytes = 1 << 20, ChunkAttempts = 3;
-    private static readonly TimeSpan ChunkLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ChunkLimit = TimeSpan.FromSeconds(10), MarkerLimit = TimeSpan.FromSeconds(5);
 
     /// <summary>The path of the file that this node offers under a number, or null.</summary>
     public Func<long, string?> SharedFile { get; set; } = static _ => null;
@@ -27,6 +27,26 @@ public sealed partial class RaftNode
             catch (Exception error) when (error is IOException or OperationCanceledException)
             {
                 if (attempt == ChunkAttempts) return $"the agent at {address} does not answer, or is older than version 0.4.0";
+            }
+        }
+    }
+
+    /// <summary>Whether this node's storage has the marker that a member has created. Null if that is unknown.</summary>
+    public Func<string, long, bool?> FindMarker { get; set; } = static (_, _) => null;
+
+    /// <summary>Calls <see cref="FindMarker"/> on another node. Returns null without an answer.</summary>
+    public async Task<bool?> FindMarkerAsync(string address, string member, long token)
+    {
+        using var limit = new CancellationTokenSource(MarkerLimit);
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await client.FindMarkerAsync(RaftAddress.Parse(address), member, token, limit.Token);
+            }
+            catch (Exception error) when (error is IOException or OperationCanceledException)
+            {
+                if (attempt == ChunkAttempts) return null;
             }
         }
     }

@@ -169,6 +169,16 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         return new ByteReader(await AskAsync(peer, request.ToArray(), cancellation)).Text() is { Length: > 0 } failure ? failure : null;
     }
 
+    /// <summary>See <see cref="IPeerRequests.FindMarker"/>.</summary>
+    public async Task<bool?> FindMarkerAsync(EndPoint peer, string member, long token, CancellationToken cancellation)
+    {
+        var request = new ByteWriter();
+        request.Byte((byte)RequestKind.FindMarker);
+        request.Int64(token);
+        request.Text(member);
+        return await AskAsync(peer, request.ToArray(), cancellation) is [var found] ? found != 0 : null;
+    }
+
     /// <summary>Sends the request of a non-voter to the Raft leader, and returns the answer unchanged.</summary>
     public Task<byte[]> PassOnAsync(EndPoint leader, byte[] request, CancellationToken cancellation)
         => AskLinkAsync(leader, request, cancellation);

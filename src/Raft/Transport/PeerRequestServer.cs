@@ -123,6 +123,12 @@ internal static class PeerRequestServer
                 string? failure = await Task.Run(() => requests.HideSocket(new ByteReader(request.Span[2..]).Text(), request.Span[1] != 0), cancellation);
                 answer.Text(failure ?? "");
                 break;
+            case RequestKind.FindMarker when sameGroup:
+                bool? isFound = await Task.Run(() => requests.FindMarker(
+                    new ByteReader(request.Span[9..]).Text(), BinaryPrimitives.ReadInt64LittleEndian(request.Span[1..])),
+                    cancellation);
+                if (isFound is { } found) answer.Byte(found ? (byte)1 : (byte)0);
+                break;
             case RequestKind.Probe when sameGroup:
                 answer.Text(string.Join(' ', await requests.ProbeAsync(cancellation)));
                 break;

@@ -23,6 +23,7 @@ internal enum RequestKind : byte
     ReadFile = 15,
     Probe = 16,
     HideSocket = 17,
+    FindMarker = 18,
 }
 
 /// <summary>How a forwarded proposal ended.</summary>
@@ -169,6 +170,9 @@ internal interface IPeerRequests
 
     /// <summary>See <c>RaftNode.HideSocket</c>.</summary>
     string? HideSocket(string member, bool isHidden);
+
+    /// <summary>See <c>RaftNode.FindMarker</c>.</summary>
+    bool? FindMarker(string member, long token);
 
     /// <summary>The other voters that answer this node now.</summary>
     Task<ImmutableHashSet<string>> ProbeAsync(CancellationToken cancellation);

@@ -74,10 +74,18 @@ public static partial class ClusterStateMachine
     /// Starts the marks of a new timeline. Nobody follows a leader before its promotion is recorded, so another member's mark on that timeline or a later one
     /// comes from a superseded promotion that used the same number.
     /// </summary>
-    private static void NotePromotion(ApplyContext context, ReportPromoted c)
+    private static void NotePromotion(ApplyContext context, ReportPromoted c, bool isDiverged)
     {
         foreach ((NodeName name, Member member) in context.State.Members)
         {
+            if (isDiverged)
+            {
+                ChangeMember(context, name, other => other with
+                {
+                    DivergedData = name == c.Node ? null : other.Report.Incarnation,
+                    HighWater = null,
+                });
+            }
             if (member.WalGap is not null) ChangeMember(context, name, static behind => behind with { WalGap = null });
             if (member.IsRestored) ChangeMember(context, name, static restored => restored with { IsRestored = false });
             if (member.HighWater?.Position.Timeline >= c.Timeline) ChangeMember(context, name, static other => other with { HighWater = null });
@@ -150,6 +158,7 @@ public static partial class ClusterStateMachine
                 IsRestored = false,
                 Connection = null,
                 WalGap = null,
+                DivergedData = null,
             }),
     };
 

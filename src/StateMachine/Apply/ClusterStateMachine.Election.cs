@@ -165,7 +165,7 @@ public static partial class ClusterStateMachine
         SyncState alone = new(winner.Node, [], 0, context.Index) { LeaderIncarnation = winner.Incarnation };
         // Who won although it may miss commits leaves nobody who agrees with it.
         if (context.State.FeatureLevel < FeatureLevels.SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation)
-            || winner.Continuity is DataContinuity.Reverted or DataContinuity.Refilled
+            || winner.Continuity is DataContinuity.Reverted or DataContinuity.Refilled or DataContinuity.Diverged
             || WalGapRules.OpenGapOf(context.State, winner) is not null) return alone;
         if (sync.Leader == winner.Node) return sync with { Version = context.Index };
         ImmutableArray<SyncMember> standbys =

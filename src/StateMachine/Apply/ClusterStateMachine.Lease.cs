@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
@@ -89,6 +90,7 @@ public static partial class ClusterStateMachine
         // The same timeline under a further epoch keeps its recorded origin, or the lineage would forget where it left its parent.
         Promotion? same = context.State.LatestPromotion is { } latest && latest.Timeline == c.Timeline ? latest : null;
         var promotion = new Promotion(c.Node, c.Epoch, c.Timeline, same?.ParentTimeline ?? c.ParentTimeline, same?.ForkLsn ?? c.ForkLsn, context.Index);
+        bool isDiverged = DivergedDataRules.WasElected(context.State, c.Node);
         bool supersedes = same is null && ClusterChecks.Supersedes(context.State, c);
         // The promotions of abandoned timelines stay recorded, but their forks are no longer part of the leader's history.
         ImmutableArray<Promotion> lineage = supersedes || (same is null && ClusterChecks.RestoresAncestor(context.State, c))
@@ -101,7 +103,7 @@ public static partial class ClusterStateMachine
         context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), Limits.LineageCapacity), PendingPromotions = null };
         // Until the winner has applied this entry, it promotes a crashed PostgreSQL again. The position explains no fork of another member.
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(c.Node, new(c.Timeline, new(ulong.MaxValue))));
-        if (same is null) NotePromotion(context, c);
+        if (same is null) NotePromotion(context, c, isDiverged);
         if (supersedes) ReplaceHistory(context, c.History[..^1], c.Node, c.History[0].Timeline);
         if (same is null && c.ParentTimeline.IsKnown)
             AddHistory(context, [new(c.ParentTimeline, c.ForkLsn, UsualSwitch, context.UnixMs, c.Node)]);

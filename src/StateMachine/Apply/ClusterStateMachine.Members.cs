@@ -31,6 +31,7 @@ public static partial class ClusterStateMachine
                 Reclones = ReclonesAfter(before?.Reclones, c.Report),
                 Connection = before?.Connection,
                 WalGap = before?.WalGap,
+                DivergedData = before?.DivergedData,
             })
         };
         if (before?.Presence != MemberPresence.Alive)

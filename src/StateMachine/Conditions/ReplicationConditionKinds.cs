@@ -92,7 +92,8 @@ internal static class ReplicationConditionKinds
             "Check the password, `pg_hba.conf`, the certificates and `max_wal_senders`."),
         new("replication.slot", Severity.Warning,
             "The replica's slot on the upstream is missing, in use or invalidated.",
-            "Run `patroni-raft slots`. If `max_replication_slots` is reached, drop a slot or raise the limit."),
+            "Run `patroni-raft slots`. If another client uses the slot, [stop it](synchronous.md#foreign-connections). "
+                + "If `max_replication_slots` is reached, drop a slot or raise the limit."),
         new("rewind.unusable", Severity.Warning,
             "`pg_rewind` could not run on this member, so the member might not rejoin after a failover.",
             "Correct the password, `pg_hba` rule, privilege or program in the message."),

@@ -13,7 +13,7 @@ public static class RevertRules
     public static WalPosition? Missing(NodeObservation world)
     {
         ClusterState state = world.State;
-        if (world.MayMixData) return null;
+        if (world.MayMixData || DivergedDataRules.Reason(world) is not null) return null;
         if (HandRestoreRules.Find(world) is { } restore) return restore.Reached;
         // A standby cluster fetches missing WAL from its remote primary again. The check applies when the cluster is promoted.
         if (!world.StateIsCurrent || state.IsStandbyCluster || world.Data is not PresentData { WalEnd: { } end } data
@@ -49,7 +49,7 @@ public static class RevertRules
     {
         ClusterState state = world.State;
         if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || world.Data is not PresentData data || state.LatestPromotion is not { } latest
-            || data.SystemIdentifier != state.SystemIdentifier) return null;
+            || data.SystemIdentifier != state.SystemIdentifier || DivergedDataRules.Reason(world) is not null) return null;
         return server switch
         {
             PrimaryServer primary when latest.Node == world.Self && primary.Timeline == latest.Timeline => data.WalEnd,

@@ -71,6 +71,7 @@ public static class WalOrigin
     /// <summary>Why this member has written WAL that PostgreSQL and pg_rewind would take for the leader's, or null.</summary>
     internal static string? WrittenHere(NodeView view, Led led)
     {
+        if (DivergedDataRules.Reason(view.Observed) is { } diverged) return diverged;
         if (RevertRules.IsOverwritten(view)) return "this member ran as a primary on data that went back in time, so its WAL differs from the leader's";
         TimelineId newest = NewestTimeline(view.Data, view.Server);
         bool isByHand = view.Data is PresentData data

@@ -40,6 +40,9 @@ public sealed record Fence : Effect
 {
     /// <summary>Why the start under way is given up with it, so that the fence counts as its failure; null when none is.</summary>
     public string? GivesUpStart { get; init; }
+
+    /// <summary>Whether the fence includes <see cref="Observations.ServerRemnants.HiddenPostmaster"/>.</summary>
+    public bool KillsHidden { get; init; }
 }
 
 /// <summary>Answer the operator's request: it is not done.</summary>

@@ -109,6 +109,7 @@ internal static class ElectionDecisions
     private static string? WhyOutdated(NodeView view, Stand stand)
     {
         if (view.Memory.Disks.IsTroubled) return view.Memory.Disks.Reason;
+        if (DivergedDataRules.WhyDeclines(view) is { } diverged) return diverged;
         if (view.Server is StandbyServer { LowLimits.Length: > 0 } low) return RecoveryDecisions.WhyReplayWaits(low);
         if (BrokenLoginDecisions.IsRestartDue(view)) return "all new logins fail, so PostgreSQL restarts first";
         bool mayLead = PriorityOf(view) > 0;
@@ -252,6 +253,7 @@ internal static class ElectionDecisions
 
     private static DataContinuity ContinuityOf(NodeView view) =>
         view.MissingWal is not null ? DataContinuity.Reverted
+        : DivergedDataRules.Reason(view.Observed) is not null ? DataContinuity.Diverged
         : view.State.FeatureLevel < FeatureLevels.DataSafetyLevel ? DataContinuity.Continuous
         : RevertRules.LacksOwnPromotion(view) ? DataContinuity.Refilled
         : view.Memory.Replication.Continuity.HasStreamed ? DataContinuity.Continuous
@@ -294,6 +296,7 @@ internal static class ElectionDecisions
         UnfinishedData unfinished => $"the data directory is incomplete: the {unfinished.Work} operation was interrupted",
         UnusableData unusable => unusable.Reason,
         _ when view.Memory.Disks.IsTroubled => view.Memory.Disks.Reason,
+        _ when DivergedDataRules.WhyDeclines(view) is { } diverged => diverged,
         _ when TaggedPriority(view) <= 0 && !ClientRules.IsAsked(view) => "nofailover is set",
         _ when WalOrigin.IsOutsideLineage(view) => "this member's last promotion is not in the cluster's timeline history; the member must be re-cloned",
         // The marks in restored data are as old as the backup, and its timeline is new.

@@ -14,6 +14,13 @@ public static class FencingDecisions
     internal static Decision? Fencing(NodeView view)
     {
         // While an action runs, initdb, pg_rewind and their children are processes of the instance too.
+        if (view.Server is ServerRemnants { HiddenPostmaster: { } hidden } && !view.IsBusy)
+        {
+            // The agent can neither supervise such a server nor tell whether it accepts writes.
+            return Decision.Do(NodeRule.FenceRemnants,
+                $"postmaster {hidden} was started under another user or group than the agent's; stop that server",
+                new Fence { KillsHidden = view.Observed.Directory.IsManaged && !view.State.Settings.Pause });
+        }
         if (view.Server is ServerRemnants remnants && !view.IsBusy)
             return Decision.Do(NodeRule.FenceRemnants, $"the postmaster has exited; killing its remaining processes ({remnants.Count})", new Fence());
         if (!view.MayBeWritable || view.Server is ServerStopped && !view.IsBusy) return null;

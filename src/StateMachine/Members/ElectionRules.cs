@@ -25,6 +25,9 @@ public static class ElectionRules
             ? (VerdictRule.RecoveryTarget, Why.RecoveryTarget.Of())
             : null,
         static (state, _, stand) => WalGapRules.Refusal(state, stand),
+        static (state, _, stand) => stand.Continuity == DataContinuity.Diverged && !Fitness.AcceptsDataLoss(state, stand.Node)
+            ? (VerdictRule.Lineage, Why.Diverged.Of())
+            : null,
         static (_, _, stand) => stand.FailoverPriority <= 0 ? (VerdictRule.NoFailover, Why.NoFailover.Of(stand.FailoverPriority)) : null,
         static (state, _, stand) => Fitness.Reverted(state, stand.Node, stand.Continuity),
         static (state, _, stand) => Fitness.Refusal(state, stand.Node, stand.Incarnation),
@@ -72,6 +75,7 @@ public static class ElectionRules
     /// </summary>
     internal static NodeName? WalSource(ClusterState state, Vacancy vacancy, Stand winner)
     {
+        if (winner.Continuity == DataContinuity.Diverged) return null;
         if (state is { FeatureLevel: >= FeatureLevels.ReplayLevel, IsStandbyCluster: false, Sync.Leader: null }) return FurthestReplica(state, vacancy, winner);
         if (state is not { FeatureLevel: >= FeatureLevels.DataSafetyLevel, IsStandbyCluster: false, Settings.SynchronousModeStrict: true }
             || state.Sync.Leader is null || winner.Timeline != state.LatestPromotion?.Timeline) return null;
@@ -153,7 +157,8 @@ public static class ElectionRules
         int votes = 0;
         foreach (Stand other in vacancy.Stands.Values)
         {
-            if (other.Node == stand.Node || other.Continuity is DataContinuity.Reverted or DataContinuity.Refilled) continue;
+            if (other.Node == stand.Node
+                || other.Continuity is DataContinuity.Reverted or DataContinuity.Refilled or DataContinuity.Diverged) continue;
             if (WalGapRules.OpenGapOf(state, other) is not null) continue;
             if (sync.Covers(other.Node, other.Incarnation) && ContainsWalOf(stand, other)) votes++;
         }

@@ -48,6 +48,10 @@ public static class Fitness
         state is { FeatureLevel: >= FeatureLevels.EvidenceLevel, Settings.IsStandbyCluster: false }
             && Reports(state, node, ProblemCodes.RecoveryTarget);
 
+    /// <summary>Whether the member reports that its WAL differs from the cluster's on the same timeline.</summary>
+    internal static bool IsDiverged(ClusterState state, NodeName node) =>
+        state.FeatureLevel >= FeatureLevels.EvidenceLevel && Reports(state, node, ProblemCodes.Diverged);
+
     private static bool Reports(ClusterState state, NodeName node, string code) =>
         state.Members.GetValueOrDefault(node)?.Report.Problems.Items.Any(one => one.Code == code) == true;
 

@@ -17,6 +17,7 @@ public static class RehearsalRules
     /// <summary>The problem codes of the rehearsals, most important first.</summary>
     public static ImmutableArray<string> Codes { get; } =
     [
+        ProblemCodes.SharedLocation,
         ProblemCodes.LoginsFail, ProblemCodes.RefusesAgent, ProblemCodes.ReplicationLogin, ProblemCodes.StartFiles,
         ProblemCodes.Repository, ProblemCodes.Subscription, ProblemCodes.RewindUnusable, ProblemCodes.InnerTablespace,
         ProblemCodes.Overridden, ProblemCodes.DamagedPages, ProblemCodes.Installation, ProblemCodes.UnreadableData,

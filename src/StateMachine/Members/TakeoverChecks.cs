@@ -17,6 +17,10 @@ internal static class TakeoverChecks
     [
         new("member.absent", Now, static (_, member) => member.Presence != MemberPresence.Alive ? "the agent is not reporting" : null),
         new("member.maintenance", Requested, InMaintenance),
+        new("member.diverged", Now, static (state, member) =>
+            Fitness.IsDiverged(state, member.Name) && !Fitness.IsLastResort(state, member.Name)
+                ? Why.Diverged.Of().Sentence
+                : null),
         new("member.stopped", Now, IsStopped),
         new("member.not-replica", Now, IsNoReplica, ObstacleKind.Reconnection),
         new("member.non-voter", Always, static (state, member) => NonVoterRules.WhyNotPromoted(state, member.Name)),
@@ -64,11 +68,15 @@ internal static class TakeoverChecks
     private static string? IsNoReplica(ClusterState state, Member member) =>
         member.Report.Role != PostgresRole.Replica && !IsStartedByRequest(state, member) ? "the member is not a replica yet" : null;
 
-    /// <summary>A server can be stopped after a restore by hand, or because <c>nofailover</c> kept it out of the election. The request starts it.</summary>
+    /// <summary>
+    /// A server can be stopped after a restore by hand, or because it had to stay out of the election. The request
+    /// starts it.
+    /// </summary>
     private static bool IsStartedByRequest(ClusterState state, Member member) => member.Report.SystemIdentifier == state.SystemIdentifier
         && (state.Restored is not null
             ? Fitness.IsWanted(state, member.Name)
-            : Fitness.IsLastResort(state, member.Name) && MemberTags.Of(member.Report).FailoverPriority <= 0);
+            : Fitness.IsLastResort(state, member.Name)
+                && (MemberTags.Of(member.Report).FailoverPriority <= 0 || Fitness.IsDiverged(state, member.Name)));
 
     private static string? IsNeverSynchronous(ClusterState state, Member member) =>
         state.Sync.Leader is not null && !IsSynchronous(state, member) && MemberTags.Of(member.Report) is { NoSync: true } or { NoStream: true }

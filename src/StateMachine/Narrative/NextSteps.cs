@@ -108,7 +108,8 @@ public static class NextSteps
 
     private static bool DeclinesOnlyWithoutConsent(ClusterState state, Member member) =>
         MemberTags.Of(member.Report).FailoverPriority <= 0 || member.Report.Timeline < state.LatestPromotion?.Timeline
-        || member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs);
+        || member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs)
+        || Fitness.IsDiverged(state, member.Name);
 
     private static string LossOf(ClusterState state, Stand stand)
     {

@@ -123,6 +123,12 @@ internal static class StoryLoss
     private static LossVerdict? WithoutEvidence(PrimaryLoss loss, LeaderElected elected, Promotion? promotion, Lsn had)
     {
         Lsn last = loss.Opening.LastLeaderLsn;
+        if (elected.Continuity == DataContinuity.Diverged)
+        {
+            return new(LossKind.Known, 0, last, default, 0,
+                $"Data loss: the data of {elected.Winner} had diverged without an election, and an operator "
+                + "accepted the loss. It lacks all commits that the cluster made since then.");
+        }
         if (loss.Gaps.LastOrDefault(found => found.Node == elected.Winner)?.Gap is { } gap
             && (gap.Epoch == elected.Epoch || had < gap.Elected.End.Lsn || elected.ForkLsn is not null))
         {

@@ -93,6 +93,7 @@ internal static class NodeReport
     [
         HandRestoreRules.Problem(world),
         .. known.Problems.Items,
+        DivergedDataRules.Problem(world),
         known.Disks.IsTroubled ? new(ProblemCodes.Disk, known.Disks.Reason) : null,
         SyncKeeper.WhyBlocked(known.Sync.Progress, server, world.NowMs) is { } blocked ? new(ProblemCodes.CommitsBlocked, blocked) : null,
         FencingDecisions.WhyUnguarded(world) is { } unguarded ? new(ProblemCodes.NoGuard, unguarded) : null,
@@ -106,7 +107,9 @@ internal static class NodeReport
 
     private static string TagsOf(NodeObservation world, NodeMemory known)
     {
-        string tags = known.Sync.LeavingSinceMs is null ? world.Report.TagsJson : MemberTags.WithoutSync(world.Report.TagsJson);
+        string tags = known.Sync.LeavingSinceMs is null && DivergedDataRules.Reason(world) is null
+            ? world.Report.TagsJson
+            : MemberTags.WithoutSync(world.Report.TagsJson);
         if (known.Slots.ClaimsCopyTurn) tags = MemberTags.WithCopyTurn(tags);
         return FeedSlots.AreUnready(world, known.Slots.Copies) ? MemberTags.WithUnreadyFeeds(tags) : tags;
     }
@@ -115,6 +118,7 @@ internal static class NodeReport
     private static string ReplicationOf(NodeObservation world, ServerView server) => server switch
     {
         not StandbyServer { LowLimits: "" } => "",
+        _ when DivergedDataRules.Reason(world) is not null => "",
         StandbyServer { IsStreaming: true } when IsOfKnownOrigin(world, server) => "streaming",
         // Others may take from it what it took from the archive.
         _ when world.Traits.NoStream && !IsOfKnownOrigin(world, server) => "",

@@ -40,6 +40,24 @@ public enum UnfinishedWork
     Rewind,
 }
 
+/// <summary>
+/// A change after which a data directory's WAL position no longer says which commits it has. The names are stored.
+/// </summary>
+public enum OutsideChange
+{
+    /// <summary>None is known.</summary>
+    None,
+    /// <summary>A standby's data has run as a primary without a promotion.</summary>
+    RanAsPrimary,
+    /// <summary>
+    /// The directory took the place of a running server's. That server may have written its control file, because
+    /// PostgreSQL opens this one file by its absolute path.
+    /// </summary>
+    ReplacedRunningServer,
+    /// <summary>pg_resetwal has changed the data, and no server has run on it since.</summary>
+    WalReset,
+}
+
 /// <summary>It holds a database cluster.</summary>
 /// <param name="Incarnation">The life of the data.</param>
 /// <param name="SystemIdentifier">Database system identifier.</param>
@@ -66,6 +84,9 @@ public sealed record PresentData(
     /// cluster all the same.
     /// </summary>
     public bool IsBackup { get; init; }
+
+    /// <summary>What was done to the data without the agent.</summary>
+    public OutsideChange OutsideChange { get; init; }
 
     /// <summary>Where crash recovery would begin, according to the control file; 0/0 when that is not known.</summary>
     public Lsn RedoLsn { get; init; }

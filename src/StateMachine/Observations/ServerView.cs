@@ -19,7 +19,11 @@ public sealed record ServerStopped : ServerView;
 
 /// <summary>Processes without a living postmaster.</summary>
 /// <param name="Count">How many.</param>
-public sealed record ServerRemnants(int Count) : ServerView;
+public sealed record ServerRemnants(int Count) : ServerView
+{
+    /// <summary>The process in postmaster.pid, if it runs under another user or group and cannot be examined.</summary>
+    public int? HiddenPostmaster { get; init; }
+}
 
 /// <summary>The postmaster lives and does not accept connections yet, or not any more.</summary>
 /// <param name="SinceMs">Since when, CLOCK_BOOTTIME milliseconds.</param>

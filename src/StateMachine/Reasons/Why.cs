@@ -101,6 +101,8 @@ internal static class Why
         "its timeline history diverges from the promotion of {2}, which forked from timeline {0} at {1}");
     public static readonly With<long, Lsn, long> TooFarBehind = new("election.lag",
         "replication lag of {0} bytes (the old leader was at {1}) exceeds maximum_lag_on_failover ({2})");
+    public static readonly Plain Diverged = new("election.diverged",
+        "its data was changed without an election, and differs from the cluster's; see the problem data.diverged");
     public static readonly Plain Reverted = new("election.reverted",
         "its data went back in time: the data directory has less WAL than before, as after a restore or a snapshot rollback");
     public static readonly With<TimelineId, Lsn> UnexplainedTimeline = new("election.unexplained-timeline",

@@ -40,7 +40,8 @@ internal static class StandbyReplicaDecisions
         if (WalOrigin.IsOutsideLineage(view))
             return Decision.Wait(NodeRule.StandbyUnrecorded,
                 "this member's last promotion is not in the cluster's timeline history, and pg_rewind cannot detect the divergence: reinitialize this member");
-        if (view.Memory.Replication.Replay.Reason is { } bad) return Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: reinitialize this member");
+        if ((DivergedDataRules.Reason(view.Observed) ?? view.Memory.Replication.Replay.Reason) is { } bad)
+            return Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: reinitialize this member");
         return BrokenLoginDecisions.Restart(view) ?? view.Server switch
         {
             ServerStopped => StartInStandbyCluster(view, led, (PresentData)view.Data),

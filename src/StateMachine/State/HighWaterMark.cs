@@ -32,6 +32,8 @@ public enum DataContinuity
     /// The member was the last primary, but its data lacks the mark of that promotion. It is an older copy that has fetched WAL from elsewhere.
     /// </summary>
     Refilled,
+    /// <summary>The data's WAL differs from the cluster's on the same timeline. From feature level 10 on.</summary>
+    Diverged,
 }
 
 /// <summary>An election winner that has not reported its first checkpoint. It may have started a timeline that the log does not know.</summary>

@@ -67,6 +67,13 @@ public sealed record Member(NodeName Name, MemberPresence Presence, MemberReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public WalGap? WalGap { get; init; }
 
+    /// <summary>
+    /// The incarnation that this member had when another member was promoted with diverged data. Never set below
+    /// feature level 10.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Incarnation? DivergedData { get; init; }
+
     /// <summary>Whether an operator wants nobody to rely on it: neither clients nor commits.</summary>
     [JsonIgnore] public bool IsSetAside => Maintenance is not null || Fence is not null;
 

@@ -78,6 +78,12 @@ public static class ProblemCodes
     public const string GroupWait = "raft.waiting";
     /// <summary>A tablespace is inside the data directory, so clones and backups fail.</summary>
     public const string InnerTablespace = "data.inner-tablespace";
+    /// <summary>The member's WAL differs from the cluster's on the same timeline.</summary>
+    public const string Diverged = "data.diverged";
+    /// <summary>pg_resetwal has changed the member's data.</summary>
+    public const string WalReset = "data.wal-reset";
+    /// <summary>Another member uses the same storage for a tablespace or for WAL.</summary>
+    public const string SharedLocation = "data.shared-location";
     /// <summary>A background job of the agent fails repeatedly.</summary>
     public const string JobFailed = "agent.job-failed";
     /// <summary>The lease file cannot be written.</summary>

@@ -241,6 +241,7 @@ public sealed class HandshakeGateTests
         public byte[] ReadFile(long number, long offset) => throw new NotSupportedException();
 
         public string? HideSocket(string member, bool isHidden) => throw new NotSupportedException();
+        public bool? FindMarker(string member, long token) => throw new NotSupportedException();
 
         public void Move(string transport) => throw new NotSupportedException();
 
