@@ -19,6 +19,21 @@ def await_setting(walk, name, value):
         walk.until(f"psql -XAtc 'SHOW {name}' | grep -x {value}", host=host, user='postgres')
 
 
+def move_data(walk):
+    """Moves the primary's data, and then moves it back for the other pages."""
+    walk.lead_on('node2')
+    old, new = walk.do('echo /var/lib/postgresql/*/main-ha', host='node2'), '/srv/disk2/main/data'
+    incarnation = walk.do(f'head -n 1 {old}/patroni.raft.incarnation', host='node2')
+    walk.section("Move a node's data to a new disk", host='node2', replace={'OLD': old})
+    walk.settle()
+    walk.do(f"psql -XAtc 'SHOW data_directory' | grep -x {new} && grep -x {incarnation} {new}/patroni.raft.incarnation",
+            host='node2', user='postgres')
+    walk.do(f'systemctl stop {UNIT} && rm -r {old}.moved {old}.agent && mv {new} {old} && mv {new}.agent {old}.agent',
+            host='node2')
+    walk.do(f"sed -i 's|{new}|{old}|' {FILE} && systemctl start {UNIT}", host='node2')
+    walk.settle()
+
+
 def maintenance(walk):
     for heading in ('Switchover', 'Rolling restart', 'Restart single members', 'Change settings', 'Pause the cluster'):
         walk.section(heading, user='postgres')
@@ -36,6 +51,7 @@ def maintenance(walk):
     walk.text(f'systemctl stop {UNIT}', host='node2')
     walk.do(f'systemctl start {UNIT}', host='node2')
     walk.settle()
+    move_data(walk)
     walk.text('patroni-raft stop-cluster')
     for verb in ('stop', 'start --no-block'):
         for host in HOSTS:
