@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

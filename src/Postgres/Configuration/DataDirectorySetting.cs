@@ -1,6 +1,7 @@
 using System.Text;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Configuration;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
@@ -155,7 +154,6 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
             if ((directory + "/").StartsWith(settings.DataDir + "/", StringComparison.Ordinal) && Directory.Exists(directory))
                 Array.ForEach(Directory.GetFiles(directory, ".s.PGSQL.*"), File.Delete);
         }
-        DataDirectorySetting.DisableCopied(settings);
         SignalFiles.Prepare(settings.DataDir, LaunchMode.Standby);
         FreshCopy.Mark(settings.DataDir);
         Incarnation incarnation = DataIncarnation.Draw(settings.DataDir, settings.Name);

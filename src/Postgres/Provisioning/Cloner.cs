@@ -178,6 +178,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         foreach (string stranger in new[] { "postmaster.pid", "postmaster.opts", "recovery.signal", "promote" })
             DurableFile.Delete(Path.Combine(settings.DataDir, stranger));
         AttachedDirectories.Learn(settings, control.SystemIdentifier, control.MajorVersion);
+        DataDirectorySetting.DisableCopied(settings);
         Incarnation incarnation = DirectoryWork.CompleteCopy(settings, mark);
         LogDone(settings.DataDir, request.Source?.Node.Value ?? "the method's own source", method.Name);
         return new CloneResult.Done(control, incarnation, method.Name);

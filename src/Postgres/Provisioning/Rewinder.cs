@@ -281,6 +281,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             links.Restore(control.WalSegmentSizeBytes);
         }
         links.Release();
+        DataDirectorySetting.DisableCopied(settings);
         Incarnation incarnation = DirectoryWork.CompleteCopy(settings, mark);
         LogDone(settings.DataDir, leader);
         return new RewindResult.Done(why, incarnation);

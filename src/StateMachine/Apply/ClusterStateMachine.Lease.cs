@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
@@ -90,7 +89,7 @@ public static partial class ClusterStateMachine
         // The same timeline under a further epoch keeps its recorded origin, or the lineage would forget where it left its parent.
         Promotion? same = context.State.LatestPromotion is { } latest && latest.Timeline == c.Timeline ? latest : null;
         var promotion = new Promotion(c.Node, c.Epoch, c.Timeline, same?.ParentTimeline ?? c.ParentTimeline, same?.ForkLsn ?? c.ForkLsn, context.Index);
-        bool isDiverged = DivergedDataRules.WasElected(context.State, c.Node);
+        bool isDiverged = DivergedElections.IsUnrecorded(context.State, c.Node);
         bool supersedes = same is null && ClusterChecks.Supersedes(context.State, c);
         // The promotions of abandoned timelines stay recorded, but their forks are no longer part of the leader's history.
         ImmutableArray<Promotion> lineage = supersedes || (same is null && ClusterChecks.RestoresAncestor(context.State, c))

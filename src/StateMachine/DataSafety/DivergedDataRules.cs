@@ -1,11 +1,6 @@
-using Patroni.Raft.StateMachine.Actions;
-using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -54,42 +49,11 @@ public static class DivergedDataRules
         : view.State.FeatureLevel >= FeatureLevels.EvidenceLevel && Fitness.AcceptsDataLoss(view.State, view.Self) ? null
         : $"{reason}; the member must be re-cloned from a leader";
 
-    /// <summary>Ends replication, also in a pause, and gives up a lease. The rules of a replica then repair it.</summary>
-    internal static Decision? Withdraw(NodeView view)
-    {
-        if (Reason(view.Observed) is not { } reason || ServerFacts.RunsAsPrimary(view.Server)) return null;
-        if (view.Server is StandbyServer { Upstream: not null } && !RetryRules.FailedHere(view, ActionKind.Follow))
-            return CommonDecisions.Detach(NodeRule.FollowDetach, $"disconnecting replication, because {reason}");
-        if (view.State.Lease is not { } lease || lease.Holder != view.Self) return null;
-        return view.State.Settings.Pause ? RepairDecisions.InPause(reason)
-            : view.Server is ServerStopped ? LeaseDecisions.Release(view, lease, VacancyReason.StartFailed, reason)
-            : Decision.Do(NodeRule.RevertedFence, $"{reason}; killing PostgreSQL", new Fence());
-    }
-
-    /// <summary>
-    /// Keeps a copy of the primary stopped while it has more WAL than the leader, because it would confirm commits that
-    /// it has not received. The copy is not set aside, because the leader's known position may be a renewal behind.
-    /// </summary>
-    internal static Decision? AwaitLeader(NodeView view, Led led, PresentData data) =>
-        data is { IsStandby: false, ShutDownCleanly: true } && data.Timeline == led.Promotion.Timeline
-        && view.State.Upgrade is null && led.Lease.KnownLsn.IsValid && data.ControlLsn >= led.Lease.KnownLsn
-            ? Decision.Wait(NodeRule.FollowUnrecorded,
-                $"this member's data last ran as a primary up to {data.ControlLsn}, beyond the known WAL of "
-                + $"{led.Lease.Holder}. If this copy was started by hand, {RepairDecisions.HowToReclone(view)}")
-            : null;
-
-    /// <summary>Whether a node was elected with diverged data after the last recorded promotion.</summary>
-    internal static bool WasElected(ClusterState state, NodeName node) => ElectionsOf(state, node)
-        .Any(elected => state.LatestPromotion is not { } latest || elected.Epoch > latest.Epoch);
-
     /// <summary>A server that an operator has started since then has a new control file.</summary>
     private static bool IsWalReset(NodeObservation world) =>
         world is { Data: PresentData { OutsideChange: OutsideChange.WalReset }, Server: ServerStopped };
 
     private static bool IsAccepted(NodeObservation world) => world.State.Lease is { } lease
-        && lease.Holder == world.Self && ElectionsOf(world.State, world.Self).Any(elected => elected.Epoch == lease.Epoch);
-
-    private static IEnumerable<LeaderElected> ElectionsOf(ClusterState state, NodeName node) =>
-        state.Events.Select(static record => record.Event).OfType<LeaderElected>()
-            .Where(elected => elected.Winner == node && elected.Continuity == DataContinuity.Diverged);
+        && lease.Holder == world.Self
+        && DivergedElections.Of(world.State, world.Self).Any(elected => elected.Epoch == lease.Epoch);
 }

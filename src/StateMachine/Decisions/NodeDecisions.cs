@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Bootstrap;
-using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Lease;
@@ -53,7 +52,7 @@ public static class NodeDecisions
         new("An operator requested a restart or a re-clone.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Requested(view))),
         new("The disk is full of WAL that can be released without PostgreSQL.", DiskDecisions.AwaitSpace),
         new("Poolers are paused for a switchover from this member.", PoolerDecisions.StayDown),
-        new("The member's data is diverged, and the member replicates or holds the lease.", DivergedDataRules.Withdraw),
+        new("The member's data is diverged, and the member replicates or holds the lease.", DivergedDataDecisions.Withdraw),
         new("The cluster is a standby cluster.", StandbyClusterDecisions.InStandbyCluster),
         new("The cluster is not initialized.", static view => view.State.Leadership is Uninitialized ? BootstrapDecisions.WhenUninitialized(view) : null),
         new("A member is initializing the cluster.",

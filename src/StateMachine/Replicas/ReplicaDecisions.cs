@@ -182,7 +182,7 @@ internal static class ReplicaDecisions
             return Decision.Wait(NodeRule.FollowUnrecorded,
                 $"this member has WAL of timeline {WalOrigin.NewestTimeline(view.Data, view.Server)}, but the cluster's latest recorded timeline is {led.Promotion.Timeline}. PostgreSQL "
                     + "stays stopped until that promotion is recorded; if no member was promoted, reinitialize this member");
-        if (DivergedDataRules.AwaitLeader(view, led, data) is { } ahead) return ahead;
+        if (DivergedDataDecisions.AwaitLeader(view, led, data) is { } ahead) return ahead;
         NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
         if (upstream is not null && ForkRules.BeforeStart(view, data) is { } first) return first;
         if (FormerWalRules.BeforeStart(view, NodeRule.FollowReadWal) is { } read) return read;

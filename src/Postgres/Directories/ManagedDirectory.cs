@@ -1,10 +1,10 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Win32.SafeHandles;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.Postgres.Processes;
+namespace Patroni.Raft.Postgres.Directories;
 
 /// <summary>A server of this member that runs in another directory than <c>postgresql.data_dir</c>.</summary>
 /// <param name="Pid">One of its processes.</param>

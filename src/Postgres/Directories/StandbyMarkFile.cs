@@ -1,10 +1,10 @@
 using System.Globalization;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.Postgres.Markers;
+namespace Patroni.Raft.Postgres.Directories;
 
 /// <summary>
 /// Records that a data directory is a standby's. If its control file later shows a primary on the same timeline,

@@ -1,7 +1,6 @@
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Processes;
 
-namespace Patroni.Raft.Postgres.Directories;
+namespace Patroni.Raft.Postgres.Processes;
 
 /// <summary>The device and the inode of a directory, which symbolic links and bind mounts do not change.</summary>
 public readonly record struct DirectoryIdentity(uint Major, uint Minor, ulong Inode)
