@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 
@@ -233,6 +232,9 @@ public sealed partial class InstanceController : IDisposable
 
     /// <summary>SIGHUP to every server process but the postmaster: one that shuts down passes none on to its WAL senders.</summary>
     public void ReloadWhileStopping() => SignalServers(Libc.SigHup, process => process.Pid != Current?.Pid);
+
+    /// <summary>Makes one process of the server reload its configuration, and returns whether that process exists.</summary>
+    internal bool ReloadProcess(int pid) => SignalServers(Libc.SigHup, process => process.Pid == pid) > 0;
 
     /// <summary>Has the <see cref="Summarizer"/> look for WAL at once; whether there is one.</summary>
     public bool WakeSummarizer() => SignalServers(Libc.SigHup, static process => Summarizer.Is(process.Pid)) > 0;

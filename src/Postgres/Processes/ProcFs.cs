@@ -25,6 +25,13 @@ internal static class ProcFs
     /// <summary>The command line, or the title that the process gave itself, each word ended by a zero byte; null when the process is gone.</summary>
     internal static string? CommandLineOf(int pid) => DurableFile.TryRead($"/proc/{pid}/cmdline");
 
+    /// <summary>Whether SIGHUP has been sent to the process and not delivered yet; null when that cannot be read.</summary>
+    internal static bool? HasPendingReload(int pid) =>
+        DurableFile.TryRead($"/proc/{pid}/status")?.Split('\n')
+            .Where(static line => line.Split(':')[0] is "SigPnd" or "ShdPnd").ToArray() is [_, _] masks
+            ? masks.Any(static line => (Convert.ToInt32(line[^1..], 16) & (1 << (Libc.SigHup - 1))) != 0)
+            : null;
+
     /// <summary>The children of a process; empty when it is gone.</summary>
     internal static int[] ChildrenOf(int pid)
     {

@@ -54,9 +54,7 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
             if (controller.Reload() is SignalResult.Refused refused) return new(refused.Reason, default);
             await using NpgsqlConnection? connection = await OpenWithNamesAsync(server, value, cancellation);
             if (connection is null) return new(await WhyNotTakenAsync(server, value, cancellation), default);
-            // Whether commits wait at all stands in a flag that the checkpointer sets when it comes to read its configuration. The first checkpoint may have
-            // begun without it, the second cannot.
-            for (int i = 0; i < 2 && !waited && value.Length > 0; i++) await RunAsync(connection, "CHECKPOINT", cancellation);
+            if (!waited && value.Length > 0) await CheckpointerReload.AwaitAsync(connection, controller, cancellation);
             Lsn position = default;
             if (await TextAsync(connection, "SELECT pg_catalog.pg_is_in_recovery()::text", cancellation) == "false")
             {

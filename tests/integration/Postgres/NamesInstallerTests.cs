@@ -44,6 +44,21 @@ public sealed class NamesInstallerTests
     }
 
     [Fact]
+    public async Task Commits_wait_without_a_checkpoint_if_the_checkpointer_is_idle()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("a");
+        var installer = new NamesInstaller(primary.Settings, primary.Controller);
+        const string LastCheckpoint = "SELECT checkpoint_lsn::text FROM pg_control_checkpoint()";
+        object? before = await primary.SqlAsync(LastCheckpoint);
+
+        Assert.Null((await installer.InstallAsync(new SyncNames([new("b")], 1), default)).Failure);
+        Task<object?> waits = await CommitInVainAsync(primary, "waits");
+        Assert.Equal(before, await primary.SqlAsync(LastCheckpoint));
+        Assert.Null((await installer.InstallAsync(null, default)).Failure);
+        await waits;
+    }
+
+    [Fact]
     public async Task Names_are_in_force_when_commits_wait_and_not_when_PostgreSQL_shows_them()
     {
         // Few connections, because all of them are taken once.
