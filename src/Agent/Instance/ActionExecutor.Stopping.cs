@@ -24,6 +24,7 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed partial class ActionExecutor
 {
     private const int SettleMs = 50;
+    private static readonly TimeSpan SenderLook = TimeSpan.FromMilliseconds(200);
     private Task<ClusterRunState?> runState = Task.FromResult<ClusterRunState?>(null);
     private Task leavingArchiver = Task.CompletedTask;
 
@@ -143,6 +144,7 @@ public sealed partial class ActionExecutor
         if (archiver is not null) release = Task.WhenAll(release, LeaveArchiverAsync(archiver, stop));
         if (context.Limits.ReceiversMs is { } patienceMs)
             release = Task.WhenAll(release, EndLateReceiversAsync(stop, TimeSpan.FromMilliseconds(patienceMs)));
+        release = Task.WhenAll(release, EndStuckSendersAsync(stop, everyConsumer, context));
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
         {
             // The limits of the stop hold on a disk that hangs, too.
@@ -202,6 +204,27 @@ public sealed partial class ActionExecutor
             if (await ReadRunStateAsync() is null or ClusterRunState.ShuttingDown) continue;
             if (instance.Controller.Current is not { } postmaster) return;
             if (instance.Controller.EndProcesses([.. WalSenders.Of(postmaster.Pid)]) is > 0 and var ended) LogReceiversEnded(ended);
+        }
+    }
+
+    /// <summary>
+    /// A sender may block again while it reports its termination, so the signal is repeated. The consumers of logical
+    /// slots have their own limits. A switchover needs its candidate, and a demotion or an upgrade needs every receiver.
+    /// </summary>
+    private async Task EndStuckSendersAsync(Task stop, IReadOnlyCollection<int> consumers, ActionContext context)
+    {
+        if (instance.Controller.Current is not { } postmaster) return;
+        NodeName? candidate = context.State.Handover is { } request ? Takeover.CandidateFor(context.State, request) : null;
+        bool needsAll = context.State is { Following: not null } or { HoldsPrimary: true };
+        var senders = new StuckSenders(postmaster.Pid, port => needsAll || (candidate is { } name
+            && context.Status?.Replication
+                .Any(row => row.ClientPort == port && ApplicationNames.Matches(name, row.ApplicationName)) == true));
+        HashSet<int> ended = [];
+        while (await Task.WhenAny(stop, Task.Delay(SenderLook)) != stop)
+        {
+            int added = senders.Look(BootClock.NowMs).Except(consumers).Count(ended.Add);
+            if (added > 0) LogReceiversEnded(added);
+            instance.Controller.EndProcesses([.. ended.Intersect(WalSenders.Of(postmaster.Pid))]);
         }
     }
 
