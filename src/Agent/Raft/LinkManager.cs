@@ -22,6 +22,7 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250), TransferLimit = TimeSpan.FromSeconds(10);
     private readonly Lock gate = new();
     private Task<ImmutableArray<(string From, string To)>>? survey;
+    private SilenceTracker silence = new(0);
 
     private bool CanProbe => cluster.Current.State.FeatureLevel >= FeatureLevels.CrossSiteLevel;
 
@@ -39,16 +40,16 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
     public async Task RunAsync()
     {
         ImmutableArray<EndPoint> known = [];
-        (long silentSinceMs, long nextMs, long leaveMs) = (0, 0, BootClock.NowMs + SettleMs);
+        (long nextMs, long leaveMs) = (0, BootClock.NowMs + SettleMs);
         while (!ending.IsCancellationRequested)
         {
             ImmutableArray<EndPoint> silent = CanProbe ? raft.SilentVoters : [];
-            if (silent.Except(known).Any()) (silentSinceMs, nextMs) = (BootClock.NowMs, 0);
+            if (silent.Except(known).Any()) (silence, nextMs) = (new(BootClock.NowMs), 0);
             known = silent;
             if (!silent.IsEmpty && BootClock.NowMs >= nextMs)
             {
                 await ReviewAsync(silent).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                nextMs = BootClock.NowMs + (BootClock.NowMs - silentSinceMs < EagerMs ? EagerPauseMs : PauseMs);
+                nextMs = BootClock.NowMs + (BootClock.NowMs - silence.SinceMs < EagerMs ? EagerPauseMs : PauseMs);
             }
 
             if (!CanProbe || !raft.IsLeader || !silent.IsEmpty || !IsBesidePrimary())
@@ -78,8 +79,14 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
     /// <summary>The own probe comes last, so that a voter which has just started does not look like one behind a cut link.</summary>
     private async Task ReviewAsync(ImmutableArray<EndPoint> silent)
     {
+        long beganMs = BootClock.NowMs;
         Dictionary<string, ImmutableHashSet<string>> reach = await raft.ProbeFromAsync(raft.Members.Except([raft.SelfEndPoint, .. silent]), ending);
-        if (!silent.IsEmpty && !silent.Any(voter => reach.Values.Any(reached => reached.Contains(RaftAddress.Format(voter))))) return;
+        if (!silent.IsEmpty)
+        {
+            silence = silence.After(beganMs,
+                silent.Any(voter => reach.Values.Any(reached => reached.Contains(RaftAddress.Format(voter)))));
+            if (!silence.IsCutLink(BootClock.NowMs)) return;
+        }
         string self = RaftAddress.Format(raft.SelfEndPoint);
         ImmutableHashSet<string> answered = await raft.ProbeAsync(ending);
         string[] lost = [.. raft.SilentVoters.Select(RaftAddress.Format).Except(answered)];
