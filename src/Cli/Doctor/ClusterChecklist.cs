@@ -42,7 +42,8 @@ internal static class ClusterChecklist
         NodeAddresses[] voters = [.. nodes.Where(static node => node.Voter)];
         string[] down = [.. voters.Select(static voter => voter.Name)
             .Where(name => inspected.Any(finding => finding is { Check: "agent", Status: Failed } && finding.Node == name))];
-        yield return Of("fault-tolerance", VoterArithmetic.Describe(voters.Length), Warning,
+        var limit = new FailoverLimit(settings, voters.Count(voter => view.All.Any(member => member.Name == voter.Name)));
+        yield return Of("fault-tolerance", VoterArithmetic.Describe(voters.Length, limit), Warning,
             warnings.FirstOrDefault(static warning => warning.Code == FaultTolerance.Code)?.Message
             ?? (down.Length > 0 ? $"only {voters.Length - down.Length} of {voters.Length} voters respond; see the check 'agent' for {string.Join(", ", down)}" : null)
             ?? (voters.Length % 2 == 0 ? $"{voters.Length} voters tolerate no more failures than {voters.Length - 1}; use an odd number" : null));

@@ -2,6 +2,7 @@ using System.Globalization;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using static Patroni.Raft.Cli.Output.Cells;
 
 namespace Patroni.Raft.Cli.Output;
@@ -18,7 +19,9 @@ public static class RaftStatusTable
     /// <param name="members">The answer of <c>GET /raft/members</c> of the group's leader, else of any node; null without one.</param>
     /// <param name="format">pretty, tsv, json or yaml.</param>
     /// <param name="cut">The cut links between the voters; null if they are unknown.</param>
-    public static string Render(GroupSurvey survey, RaftMembersResponse? members, string format, IReadOnlyList<RaftLinkInfo>? cut = null)
+    /// <param name="limit">How many failures a failover survives; null if that is unknown.</param>
+    public static string Render(GroupSurvey survey, RaftMembersResponse? members, string format,
+        IReadOnlyList<RaftLinkInfo>? cut = null, FailoverLimit? limit = null)
     {
         var leader = survey.Voters.FirstOrDefault(v => v.Role == "leader");
         var commit = leader?.Status?.CommitIndex ?? survey.Voters.Max(v => v.Status?.CommitIndex);
@@ -27,6 +30,12 @@ public static class RaftStatusTable
         List<Row> nodes = [.. survey.Voters.Concat(nonVoters).Select(v => new Row(
             v, v.Status is null || commit is null ? null : Math.Max(0, commit.Value - v.AppliedIndex), contacts[v.Address].FirstOrDefault()))];
         var document = Document(survey, members?.ClusterId, leader, commit, nodes);
+        if (limit is not null)
+        {
+            int spare = survey.Voters.Count(v => v.Status is not null) - VoterArithmetic.Majority(survey.Voters.Length);
+            document = document.With("tolerated_failures", Of(Math.Clamp(spare, 0, limit.Failures)));
+        }
+
         if (cut is [_, ..])
             document = document.With("cut_links", new SettingList([.. cut.Select(static link => SettingMap.Empty.With("from", Of(link.From)).With("to", Of(link.To)))]));
         if (format is "json")
@@ -50,7 +59,7 @@ public static class RaftStatusTable
         var table = PrettyTable.Draw($" Raft group: {members?.ClusterId} ", Columns, rows);
         var links = (cut ?? []).GroupBy(static link => link.From, static link => link.To)
             .Select(static from => $"Cut link: {from.Key} cannot reach {string.Join(", ", from)}. Check the network between these nodes.\n");
-        return $"{table}\n{Verdict(survey, leader)}\n{string.Concat(links)}"
+        return $"{table}\n{Verdict(survey, leader, limit)}\n{string.Concat(links)}"
             + (cut is [_, ..] ? "While a link is cut, the loss of another voter can end the quorum sooner than stated.\n" : "");
     }
 
@@ -83,7 +92,7 @@ public static class RaftStatusTable
         .With("lag", Of(row.Lag))
         .With("last_contact_ms", Of(row.LastContactMs));
 
-    private static string Verdict(GroupSurvey survey, SurveyedVoter? leader)
+    private static string Verdict(GroupSurvey survey, SurveyedVoter? leader, FailoverLimit? limit)
     {
         int voters = survey.Voters.Length, answering = survey.Voters.Count(v => v.Status is not null), needed = VoterArithmetic.Majority(voters);
         string count = string.Create(CultureInfo.InvariantCulture,
@@ -108,7 +117,7 @@ public static class RaftStatusTable
         }
 
         return leader is not null
-            ? $"Quorum: {count}; {VoterArithmetic.Margin(answering - needed)}. "
+            ? $"Quorum: {count}; {VoterArithmetic.Margin(answering - needed, limit)}. "
                 + $"{leader.Name} is the Raft leader in term {leader.Status?.Term}."
             : $"No Raft leader: {count}. A Raft election is in progress, or the voters cannot reach each other's Raft ports.";
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Patroni.Raft.StateMachine.Members;
 
 namespace Patroni.Raft.Cli.Output;
 
@@ -11,34 +12,46 @@ public static class VoterArithmetic
     /// <summary>How many voters may be lost while all others answer.</summary>
     public static int Tolerated(int voters) => Math.Max(0, voters - Majority(voters));
 
-    /// <summary>How many more voters can fail while the quorum holds.</summary>
-    public static string Margin(int spare) =>
-        spare == 0 ? "one more failure would lose the quorum" : $"{Count(spare, "more voter")} can fail";
+    /// <summary>How many more voters can fail while the quorum holds, and whether a failover survives that many.</summary>
+    public static string Margin(int spare, FailoverLimit? limit) =>
+        spare == 0 ? "one more failure would lose the quorum"
+        : limit?.HowToReach(spare) is { } remedy
+            ? $"{Count(spare, "more voter")} can fail, but a failover survives {Count(limit.Failures, "failure")} ({remedy})"
+        : $"{Count(spare, "more voter")} can fail";
 
     /// <summary>"3 voters, 2 votes are needed, 1 failure is tolerated".</summary>
-    public static string Describe(int voters) => string.Create(CultureInfo.InvariantCulture,
-        $"{Count(voters, "voter")}, {Count(Majority(voters), "vote")} {(Majority(voters) == 1 ? "is" : "are")} needed, {Losses(Tolerated(voters))}");
+    public static string Describe(int voters, FailoverLimit? limit = null) => string.Create(CultureInfo.InvariantCulture,
+        $"{Count(voters, "voter")}, {Count(Majority(voters), "vote")} {(Majority(voters) == 1 ? "is" : "are")} needed, ")
+        + (limit?.HowToReach(Tolerated(voters)) is { } remedy
+            ? $"{Losses(limit.Failures)} (to tolerate {Tolerated(voters)}, {remedy})"
+            : Losses(Tolerated(voters)));
 
     /// <summary>What adding a voter brings.</summary>
-    public static string Adding(string address, int voters)
+    /// <param name="address">The new voter.</param>
+    /// <param name="voters">The number of voters without it.</param>
+    /// <param name="limit">The limit with it, or null if unknown.</param>
+    public static string Adding(string address, int voters, FailoverLimit? limit)
     {
         int before = Tolerated(voters), after = Tolerated(voters + 1);
-        return $"With {address}, the Raft group will have {Describe(voters + 1)}"
-            + (after == before ? ". An even number of voters does not improve fault tolerance." : $" instead of {before}.");
+        return $"With {address}, the Raft group will have {Describe(voters + 1, limit)}"
+            + (after == before ? ". An even number of voters does not improve fault tolerance."
+                : limit?.Failures < after ? "."
+                : $" instead of {before}.");
     }
 
     /// <summary>What removing a voter costs.</summary>
     /// <param name="who">The voter.</param>
     /// <param name="remaining">The others.</param>
     /// <param name="answering">How many of them answer now.</param>
-    public static string Removing(string who, IReadOnlyList<string> remaining, int answering)
+    /// <param name="limit">The limit without the voter, or null if unknown.</param>
+    public static string Removing(string who, IReadOnlyList<string> remaining, int answering, FailoverLimit? limit)
     {
         if (remaining.Count == 0)
         {
             return $"{who} is the only voter and cannot be removed.";
         }
 
-        var text = $"Removing {who} leaves {string.Join(", ", remaining)}: {Describe(remaining.Count)}.";
+        var text = $"Removing {who} leaves {string.Join(", ", remaining)}: {Describe(remaining.Count, limit)}.";
         return answering < Majority(remaining.Count)
             ? $"{text}\nOnly {answering} of these voters respond{(answering == 1 ? "s" : "")}. "
                 + "The Raft group would have no quorum, and no leader could be elected."

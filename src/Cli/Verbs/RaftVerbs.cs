@@ -5,6 +5,8 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -80,7 +82,9 @@ internal static class RaftVerbs
             if (!parsed.GetValue(force))
             {
                 var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
-                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length) + "\nA node with raft.voter: false does not change these numbers.",
+                FailoverLimit? limit = await LimitAsync(cluster.Api, survey, survey.Voters.Count(v => v.HasData) + 1, stop);
+                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length, limit)
+                    + "\nA node with raft.voter: false does not change these numbers.",
                     $"Are you sure you want to add {who} to the Raft group?",
                     "Aborting addition");
             }
@@ -120,7 +124,8 @@ internal static class RaftVerbs
 
                 Confirm(terminal,
                     isNonVoter ? $"{who} is a non-voter, so the quorum does not change."
-                        : VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Status is not null)),
+                        : VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Status is not null),
+                            await LimitAsync(cluster.Api, survey, others.Count(v => v.HasData), stop)),
                     $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
             }
 
@@ -173,11 +178,20 @@ internal static class RaftVerbs
             }
 
             RaftLinksResponse? links = asked is null ? null : (await cluster.Api.TryGetSlowAsync(asked, "/raft/links", stop))?.As<RaftLinksResponse>();
-            terminal.Output.Write(RaftStatusTable.Render(survey, answer?.As<RaftMembersResponse>(), parsed.GetValue(format)!, links?.Cut));
+            terminal.Output.Write(RaftStatusTable.Render(
+                survey, answer?.As<RaftMembersResponse>(), parsed.GetValue(format)!, links?.Cut,
+                await LimitAsync(cluster.Api, survey, survey.Voters.Count(v => v.HasData), stop)));
             return 0;
         });
         return command;
     }
+
+    /// <summary>Null if no node gives the configuration. These commands must work without a quorum.</summary>
+    private static async Task<FailoverLimit?> LimitAsync(
+        ApiClient api, GroupSurvey survey, int dataVoters, CancellationToken cancellation) =>
+        survey.Best is { } node && await api.TryGetAsync(node, "/config", cancellation) is { Status: 200 } answer
+            ? new(DynamicConfiguration.ReadAccepted(answer.Body), dataVoters)
+            : null;
 
     private static Command Expire(ClientOptionSet client, Terminal terminal)
     {

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Cli;
@@ -24,6 +25,17 @@ public sealed class RaftVerbTests : IAsyncLifetime
             ", ", apis.Select(
                 (api, i) =>
                     $$"""{"name": "n{{i + 1}}", "address": "10.0.0.{{i + 1}}:7008", "role": "{{(i == 0 ? "leader" : "follower")}}", "api_url": "{{api}}", "data": true, "last_seen_ms": {{(i == 1 ? "null" : (i * 150).ToString())}}}""")) + "]}");
+
+    [Theory]
+    [InlineData("""{"synchronous_mode":"quorum"}""", 5,
+        "1 failure is tolerated (to tolerate 2, set synchronous_node_count to 2)")]
+    [InlineData("""{"synchronous_mode":"quorum","synchronous_node_count":2}""", 5, "2 failures are tolerated")]
+    [InlineData("{}", 5, "2 failures are tolerated")]
+    [InlineData("{}", 2, "1 failure is tolerated (to tolerate 2, add a node with PostgreSQL)")]
+    public void Five_voters_tolerate_only_the_failures_that_a_failover_survives(
+        string settings, int dataVoters, string expected) =>
+        Assert.Equal($"5 voters, 3 votes are needed, {expected}",
+            VoterArithmetic.Describe(5, new(DynamicConfiguration.ReadAccepted(settings), dataVoters)));
 
     [Theory]
     [InlineData(1, "1 voter, 1 vote is needed, no failure is tolerated")]

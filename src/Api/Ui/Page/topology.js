@@ -127,5 +127,15 @@ function showQuorum(seen) {
     el(`div.votes${lost ? '.bad' : spare === 0 || up < voters.length ? '.warn' : ''}`, { role: 'img', 'aria-label': `${up} of ${voters.length} voters report, ${needed} are needed` },
       voters.map((voter, i) => [el(`span${voter.up && !lost ? '.up' : ''}`, { title: `${voter.name} ${voter.up ? 'reports' : 'is absent'}` }, voter.name), i + 1 === needed && el('i')])),
     el('p', null, el('strong', null, lost ? 'No quorum: no failover is possible.' : spare > 0 ? `The quorum survives ${spare} more ${spare > 1 ? 'failures' : 'failure'}.` : 'One more failure loses the quorum.'),
-      el('span.dim', null, ` ${up} of ${voters.length} reporting, ${needed} needed`)));
+      el('span.dim', null, ` ${up} of ${voters.length} reporting, ${needed} needed`)),
+    !lost && failoverLimit(seen.state, spare));
+}
+
+// A failover needs a standby with every acknowledged commit, and may therefore survive fewer failures than the quorum.
+function failoverLimit({ sync, peers }, spare) {
+  const copies = Object.values(peers).filter(peer => peer.voter !== false && peer.kind !== 'witness').length;
+  const failures = sync?.leader ? sync.standbys.length - sync.quorum : copies - 1;
+  const remedy = spare >= copies ? 'add a node with PostgreSQL' : `set synchronous_node_count to ${spare}`;
+  return spare > 1 && failures < spare && el('p', null,
+    `A failover survives ${failures} ${failures === 1 ? 'failure' : 'failures'}. To tolerate ${spare}, ${remedy}.`);
 }
