@@ -39,7 +39,7 @@ public sealed partial class ActionExecutor
         if (action.Skips is { } skipped) new ForeignTimelines(instance.Settings).Reserve(skipped);
         // The abandoned promotion may have archived this segment as .partial, and a command that refuses to overwrite would then fail
         // forever. PostgreSQL makes no .partial file of a segment that is marked as archived. Recovery reads the new timeline's copy.
-        if (action.Skips?.LastSegment is { } last) new ArchiveStatus(instance.Settings.DataDir).Skip(last);
+        if (action.ArchivedPartial is { } last) new ArchiveStatus(instance.Settings.DataDir).Skip(last);
         SkipForkSegments(context);
         var mark = new PromotionMarkFile(action.Epoch, action.From ?? context.Timeline, self, context.Incarnation);
         if (instance.Controller.Current is not { } postmaster) return new($"PostgreSQL in {instance.Settings.DataDir} is not running");

@@ -72,6 +72,9 @@ internal sealed class WalFileMonitor(LocalInstance instance)
             (ReadableWal wal, bool isCut) = LocalWal.Readable(instance.Settings.DataDir, control, from,
                 seen.Server.Recovery.FixedTimeline, BytesPerLook, cancellation);
             if (isCut) progress = new(source, new(wal.Timeline, wal.End));
+            // A continued reading may have begun on a later timeline than the replayed one.
+            if (seen.Server is StandbyServer own && from?.Timeline > own.Timeline)
+                wal = wal with { HasLaterTimeline = true };
             return isCut ? null : wal;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

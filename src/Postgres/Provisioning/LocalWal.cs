@@ -64,9 +64,28 @@ public static class LocalWal
         ulong offset = from.Value % (ulong)control.WalSegmentSizeBytes;
         bool isCut = reader.Read(offset == 0 ? from : new(from.Value - 1))
             .Any(record => Lsn.Lag(from, record.End) >= limitBytes);
-        return reader.End is { } end
-            ? (new(end.Timeline, end.Lsn, reader.NextRecordEnd), isCut)
-            : (new(own, new(from.Value - offset), null), false);
+        ReadableWal wal = reader.End is { } end
+            ? new(end.Timeline, end.Lsn, reader.NextRecordEnd)
+            : new(own, new(from.Value - offset), null);
+        return (wal with
+        {
+            HasLaterTimeline = timelines.From(own)
+                .Any(later => later > own && MayHaveRecords(dataDir, control, timelines.History(later), cancellation)),
+        }, isCut);
+    }
+
+    /// <summary>Each segment is read on its own, because a missing one must not hide the following ones.</summary>
+    private static bool MayHaveRecords(
+        string dataDir, ControlData control, TimelineHistory? history, CancellationToken cancellation)
+    {
+        if (history is not { Ancestors: [.., var fork] }) return true;
+        string directory = Path.Combine(dataDir, "pg_wal");
+        using var reader = new WalReader(directory, history.Timeline, control.WalSegmentSizeBytes, cancellation);
+        return Directory.EnumerateFiles(directory, $"{history.Timeline.Value:X8}*").Select(Path.GetFileName)
+            .Where(static name => name!.Length == 24 && name.All(char.IsAsciiHexDigitUpper))
+            .Select(name => new Lsn((Convert.ToUInt64(name![8..16], 16) << 32)
+                + (Convert.ToUInt64(name[16..], 16) * (ulong)control.WalSegmentSizeBytes)))
+            .Any(start => reader.Read(Lsn.Max(start, fork.SwitchPoint)).Any());
     }
 
     /// <summary>The end of the valid records on the timeline of the control file; null when there are none.</summary>

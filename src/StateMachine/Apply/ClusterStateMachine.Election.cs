@@ -43,9 +43,10 @@ public static partial class ClusterStateMachine
     private static Outcome Stand(ApplyContext context, StandForElection c)
     {
         if (context.Ask(ClusterTrigger.Stand) is { } refusal) return refusal;
+        if (c.HasNoLaterWal && RefuseBelowEvidenceLevel(context) is { } early) return early;
         Vacancy vacancy = context.State.Vacancy!;
         var stand = new Stand(context.Id, c.Node, c.Incarnation, c.Timeline, c.EndOfWal, c.ReplayLsn, c.FailoverPriority, c.History, context.Index)
-        { Continuity = c.Continuity };
+        { Continuity = c.Continuity, HasNoLaterWal = c.HasNoLaterWal };
         string rule = Answer(context, ClusterTrigger.Stand, vacancy, c.Node, stand, null);
         if (Lineages.Unexplained(context.State, stand) is not null) ChangeMember(context, c.Node, member => member with { PromotedByHand = c.Incarnation });
         context.Record(rule, new NodeStood(vacancy.Id, c.Node, c.Timeline, c.EndOfWal, c.FailoverPriority));

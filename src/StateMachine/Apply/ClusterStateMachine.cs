@@ -53,7 +53,8 @@ public static partial class ClusterStateMachine
         CommandTag.AbandonInitialization => Abandon(context, (AbandonInitialization)c),
         CommandTag.ExpireInitialization => ExpireClaim(context),
         CommandTag.CompleteInitialization => Complete(context, (CompleteInitialization)c),
-        CommandTag.StandForElection or CommandTag.StandWithContinuity => Stand(context, (StandForElection)c),
+        CommandTag.StandForElection or CommandTag.StandWithContinuity or CommandTag.StandWithoutLaterWal =>
+            Stand(context, (StandForElection)c),
         CommandTag.DeclineElection => Decline(context, (DeclineElection)c),
         CommandTag.WithdrawFromElection => Withdraw(context, (WithdrawFromElection)c),
         CommandTag.CloseElection => Close(context),

@@ -155,6 +155,7 @@ public static class CommandCodec
         CommandTag.ReportBlocked => ReportBlocked.Read(ref r),
         CommandTag.TouchMemberWithWal => TouchMember.ReadExtended(ref r),
         CommandTag.StandWithContinuity => StandForElection.ReadWithContinuity(ref r),
+        CommandTag.StandWithoutLaterWal => StandForElection.ReadWithoutLaterWal(ref r),
         CommandTag.ClaimReclone => ClaimReclone.Read(ref r),
         CommandTag.ReportDiscardedWal => ReportDiscardedWal.Read(ref r),
         CommandTag.RegisterPeerWithVote => RegisterPeer.ReadWithVote(ref r),

@@ -23,18 +23,24 @@ public sealed record StandForElection(
     /// <summary>What the agent knows about the past of the data. From feature level <see cref="FeatureLevels.DataSafetyLevel"/> on.</summary>
     public DataContinuity Continuity { get; init; }
 
-    internal override CommandTag Tag =>
-        Continuity == DataContinuity.Continuous ? CommandTag.StandForElection : CommandTag.StandWithContinuity;
+    /// <inheritdoc cref="Stand.HasNoLaterWal"/>
+    public bool HasNoLaterWal { get; init; }
+
+    internal override CommandTag Tag => HasNoLaterWal ? CommandTag.StandWithoutLaterWal
+        : Continuity == DataContinuity.Continuous ? CommandTag.StandForElection : CommandTag.StandWithContinuity;
 
     internal override void Write(WireWriter w)
     {
         w.Vacancy(Vacancy).Node(Node).UInt64(Incarnation.Value).UInt32(Timeline.Value).UInt64(EndOfWal.Value);
         w.UInt64(ReplayLsn.Value).Int32(FailoverPriority).Forks(History);
-        if (Continuity != DataContinuity.Continuous) w.Byte((byte)Continuity);
+        if (Tag != CommandTag.StandForElection) w.Byte((byte)Continuity);
     }
 
     internal static StandForElection Read(ref WireReader r) =>
         new(r.Vacancy(), r.Node(), new(r.UInt64()), new(r.UInt32()), new(r.UInt64()), new(r.UInt64()), r.Int32(), r.Forks());
+
+    internal static StandForElection ReadWithoutLaterWal(ref WireReader r) =>
+        Read(ref r) with { Continuity = r.Enum<DataContinuity>(), HasNoLaterWal = true };
 
     internal static StandForElection ReadWithContinuity(ref WireReader r) => Read(ref r) with
     {

@@ -25,12 +25,25 @@ public static class TimelineRules
                 new(end.Timeline, state.SwitchPointOf(end.Timeline) ?? end.Lsn),
                 .. state.History.Where(entry => entry.Timeline > end.Timeline).Select(static entry => new TimelineFork(entry.Timeline, entry.SwitchLsn)),
             ])
-            {
-                LastSegment = world.Postgres.SegmentBytes is > 0 and var bytes
-                    ? SegmentRange.Of(end.Timeline, SegmentRange.SegmentOf(end.Lsn, bytes)).Name(bytes)
-                    : null,
-            }
             : null;
+
+    /// <summary>
+    /// The order to promote a standby whose WAL ends here. An earlier winner may have been promoted from the same
+    /// segment, also if it was lost before it could report that.
+    /// </summary>
+    internal static PromoteAction Promotion(NodeObservation world, Epoch epoch, WalPosition end)
+    {
+        SkippedTimelines? skips = Skipped(world, end);
+        bool hasForerunner = skips is not null || (world.State.PendingPromotions ?? []).Any(pending =>
+            pending.Node != world.Self && pending.From?.Timeline == end.Timeline && pending.From.Lsn.Value != ulong.MaxValue);
+        return new(epoch)
+        {
+            Skips = skips,
+            ArchivedPartial = hasForerunner && world.Postgres.SegmentBytes is > 0 and var bytes
+                ? SegmentRange.Of(end.Timeline, SegmentRange.SegmentOf(end.Lsn, bytes)).Name(bytes)
+                : null,
+        };
+    }
 
     /// <summary>
     /// The timeline that a standby must target instead of the recorded one, or null. A winner that abandons the recorded timeline stays on its own. So does a

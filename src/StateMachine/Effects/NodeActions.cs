@@ -64,6 +64,8 @@ public sealed record PromoteAction(Epoch Epoch) : NodeAction
     public bool BlocksCommits { get; init; }
     /// <summary>The timelines whose numbers the promotion must skip; null if the next number is free.</summary>
     public SkippedTimelines? Skips { get; init; }
+    /// <summary>The standby's last segment, if another member may have archived it as a partial file; otherwise null.</summary>
+    public string? ArchivedPartial { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Promote;
     /// <inheritdoc/>

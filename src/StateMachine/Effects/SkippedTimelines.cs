@@ -8,8 +8,4 @@ namespace Patroni.Raft.StateMachine.Effects;
 /// <param name="Own">The standby's timeline.</param>
 /// <param name="Last">The highest number in use.</param>
 /// <param name="Forks">The switch points from <paramref name="Own"/> on, for the history files of these timelines.</param>
-public sealed record SkippedTimelines(TimelineId Own, TimelineId Last, ImmutableArray<TimelineFork> Forks)
-{
-    /// <summary>The name of the standby's last segment; null if the segment size is not known.</summary>
-    public string? LastSegment { get; init; }
-}
+public sealed record SkippedTimelines(TimelineId Own, TimelineId Last, ImmutableArray<TimelineFork> Forks);

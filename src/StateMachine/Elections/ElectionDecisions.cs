@@ -64,7 +64,8 @@ internal static class ElectionDecisions
         if (view.Server is StandbyServer { Upstream: not null } && vacancy.Candidate != view.Self && !RetryRules.FailedHere(view, ActionKind.Follow))
             return DetachForElection();
         // A member that was refused for lag may since have fetched the WAL from the archive.
-        if (view.Traits.RestoresFromArchive && view.Server is StandbyServer { Upstream: null } fetching && fetching.ReachedLsn > (Lsn)stand.EndOfWal)
+        if (view.Traits.RestoresFromArchive && view.Server is StandbyServer { Upstream: null } fetching
+            && (stand.HasNoLaterWal ? fetching.ReplayLsn : fetching.ReachedLsn) > (Lsn)stand.EndOfWal)
             return Withdraw("the member has fetched more WAL from the archive", "entering the leader election again with the WAL from the archive");
         return WhyOutdated(view, stand) is { } change
             ? Withdraw(change)
@@ -111,6 +112,12 @@ internal static class ElectionDecisions
         if (view.Memory.Disks.IsTroubled) return view.Memory.Disks.Reason;
         if (DivergedDataRules.WhyDeclines(view) is { } diverged) return diverged;
         if (view.Server is StandbyServer { LowLimits.Length: > 0 } low) return RecoveryDecisions.WhyReplayWaits(low);
+        if (view.Server is StandbyServer replayed && replayed.Timeline > stand.Timeline)
+            return $"the member has replayed WAL of timeline {replayed.Timeline}";
+        if (!stand.HasNoLaterWal && (view.Server is StandbyServer standby
+            ? LaterWalRules.HasNone(view, standby)
+            : LaterWalRules.HasNoneElsewhere(view, stand.Timeline)))
+            return "the member has found that it has no WAL of a later timeline";
         if (BrokenLoginDecisions.IsRestartDue(view)) return "all new logins fail, so PostgreSQL restarts first";
         bool mayLead = PriorityOf(view) > 0;
         if (mayLead != stand.FailoverPriority > 0)
@@ -158,6 +165,8 @@ internal static class ElectionDecisions
             && target < latest && !hasRestarted
             ? Decision.Do(NodeRule.FollowRecordedTimeline, $"restarting PostgreSQL to fetch timeline {latest} from the WAL archive",
                 new RunAction(new RestartAction(null, null)))
+            // In synchronous mode, its answer can still confirm a candidate on the later timeline.
+            : view.State.Sync.Leader is not null ? null
             : DeclineOnce(view, vacancy, $"this member has not reached timeline {latest}, and the WAL archive may have newer WAL");
     }
 
@@ -199,12 +208,13 @@ internal static class ElectionDecisions
             case StandbyServer seen when view.SeenBeforeVacancy && !(IsSoleCandidate(view, vacancy) && HasReplayedShutdown(view, vacancy, seen)):
                 return Decision.Wait(NodeRule.ElectionLookAgain, "checking the WAL position again, because the previous primary may have sent more WAL during its shutdown");
             case StandbyServer server when EndToStandWith(view, server) is { IsValid: true } present:
+                if (LaterWalRules.ReadFirst(view, server.Timeline) is { } first) return first;
                 var data = (PresentData)view.Data;
-                Lsn<ProvenEnd> end = FormerWalRules.EndOf(view, server.Timeline, present);
+                Lsn<ProvenEnd> end = LaterWalRules.EndOf(view, server, FormerWalRules.EndOf(view, server.Timeline, present));
                 return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
                     new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end,
                         view.State.FeatureLevel >= FeatureLevels.ReplayLevel ? server.ReplayLsn : default, priority, server.History)
-                    { Continuity = ContinuityOf(view) }));
+                    { Continuity = ContinuityOf(view), HasNoLaterWal = LaterWalRules.HasNone(view, server) }));
             // A replay that has stopped at its target never shows the end of the WAL.
             case StandbyServer when vacancy.LastFruitlessIndex > 0
                 && RecoveryTargetRules.Restart(view, NodeRule.ElectionRecoveryTarget) is { } restart:
@@ -324,7 +334,7 @@ internal static class ElectionDecisions
             return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {end.Timeline} and WAL up to {end.Lsn}, as read from the WAL files",
                 new Propose(new StandForElection(vacancy.Id, view.Self, ((PresentData)view.Data).Incarnation, end.Timeline, end.Lsn, ReplayLsn: default,
                     priority, end.History)
-                { Continuity = ContinuityOf(view) }));
+                { Continuity = ContinuityOf(view), HasNoLaterWal = LaterWalRules.HasNoneElsewhere(view, end.Timeline) }));
         }
         if (starting.Recovery.IsIdle && !view.IsDetached && !RetryRules.TooSoon(view, ActionKind.Restart))
         {

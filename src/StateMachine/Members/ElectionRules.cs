@@ -160,7 +160,8 @@ public static class ElectionRules
             if (other.Node == stand.Node
                 || other.Continuity is DataContinuity.Reverted or DataContinuity.Refilled or DataContinuity.Diverged) continue;
             if (WalGapRules.OpenGapOf(state, other) is not null) continue;
-            if (sync.Covers(other.Node, other.Incarnation) && ContainsWalOf(stand, other)) votes++;
+            if (!sync.Covers(other.Node, other.Incarnation)) continue;
+            if (SupersedingRules.Contains(state, stand, other) || (!stand.HasNoLaterWal && ContainsWalOf(stand, other))) votes++;
         }
         return votes >= sync.Quorum
             ? null

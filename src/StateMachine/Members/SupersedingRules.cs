@@ -8,6 +8,11 @@ namespace Patroni.Raft.StateMachine.Members;
 /// <summary>
 /// Judges a candidate that lacks the last recorded promotion, as after the loss of a primary that no standby had followed yet.
 /// Its promotion supersedes the recorded one: it takes a higher timeline number, and the lost timeline is abandoned.
+/// <para>
+/// In synchronous mode, at most <c>quorum</c> standbys of the set lack an acknowledged commit. If <c>quorum + 1</c> of
+/// them have no record of the lost timeline, no commit was acknowledged on it. The candidate is one of them, and
+/// <see cref="ElectionRules"/> counts the others by <see cref="Contains"/>.
+/// </para>
 /// </summary>
 internal static class SupersedingRules
 {
@@ -23,7 +28,9 @@ internal static class SupersedingRules
         if (Fitness.AcceptsDataLoss(state, stand.Node)) return null;
         if (!IsAutomatic(state) || !IsOnAncestor(state, stand)) return missing;
         long lag = Lsn.Lag(CommonEnd(state, stand), vacancy.LastLeaderLsn), limit = state.Settings.MaximumLagOnFailover;
-        if (lag > limit) return (VerdictRule.Lag, Why.TooFarBehind.Of(lag, vacancy.LastLeaderLsn, limit));
+        if (state.Sync.Leader is null && lag > limit)
+            return (VerdictRule.Lag, Why.TooFarBehind.Of(lag, vacancy.LastLeaderLsn, limit));
+        if (state.Sync.Leader is not null && (!stand.HasNoLaterWal || stand.Node == state.LatestPromotion!.Node)) return missing;
         return state.Members.Values.FirstOrDefault(member => MayHaveNewerTimeline(state, vacancy, member, stand)) is { } awaited
             ? (VerdictRule.Lineage, Why.NewerTimelineAwaited.Of(awaited.Name))
             : null;
@@ -31,8 +38,19 @@ internal static class SupersedingRules
 
     /// <summary>Whether the settings permit such an election without an operator.</summary>
     public static bool IsAutomatic(ClusterState state) =>
-        state is { FeatureLevel: >= FeatureLevels.WayOutLevel, Sync.Leader: null, Following: null, LatestPromotion: { ForkLsn.IsValid: true } latest }
-        && state.Settings is { CheckTimeline: false, SynchronousMode: SynchronousMode.Off } && latest.Epoch.Generation == state.Generation;
+        state is { FeatureLevel: >= FeatureLevels.WayOutLevel, Following: null, Settings.CheckTimeline: false }
+        && state.LatestPromotion is { ForkLsn.IsValid: true } latest && latest.Epoch.Generation == state.Generation
+        && (state.Sync.Leader is null
+            ? state.Settings.SynchronousMode == SynchronousMode.Off
+            : state.FeatureLevel >= FeatureLevels.EvidenceLevel);
+
+    /// <summary>
+    /// Whether a candidate has every acknowledged commit that a member on an earlier timeline has. That member's WAL
+    /// after the fork holds none, because the promoted member had them all.
+    /// </summary>
+    public static bool Contains(ClusterState state, Stand stand, Stand other) =>
+        other.HasNoLaterWal && other.Node != state.LatestPromotion?.Node
+        && CommonEnd(state, other) is { IsValid: true } needed && needed <= CommonEnd(state, stand);
 
     /// <summary>The end of the WAL that the candidate has in common with the cluster's recorded history; invalid if none is known.</summary>
     public static Lsn CommonEnd(ClusterState state, Stand stand)

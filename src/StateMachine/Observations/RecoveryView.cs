@@ -57,6 +57,12 @@ public sealed record ReadableWal(TimelineId Timeline, Lsn End, Lsn? NextRecordEn
     /// <summary>Why the files could not be read, in which case the other values mean nothing; otherwise null.</summary>
     public string? Failure { get; init; }
 
+    /// <summary>
+    /// Whether any file may hold a complete record of a later timeline than the replayed one, also one that recovery
+    /// would not reach.
+    /// </summary>
+    public bool HasLaterTimeline { get; init; }
+
     /// <summary>Whether the files hold every complete record up to a received position.</summary>
     public bool Reaches(Lsn received) => End >= received || NextRecordEnd > received;
 }

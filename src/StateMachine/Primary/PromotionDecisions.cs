@@ -59,7 +59,8 @@ internal static class PromotionDecisions
                 return first.Rule == NodeRule.LeaderSyncNames && IsWinnerOverdue(view) ? GiveUpNames(view, first) : first;
             case StandbyServer standby:
                 return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}",
-                    new RunAction(new PromoteAction(lease.Epoch) { Skips = TimelineRules.Skipped(view.Observed, new(standby.Timeline, standby.ReachedLsn)) }));
+                    new RunAction(
+                        TimelineRules.Promotion(view.Observed, lease.Epoch, new(standby.Timeline, standby.ReachedLsn))));
             case PrimaryServer primary:
                 return PromotionChecks.AfterPromotion(view, lease, primary) ?? ReportPromotion(view, lease, primary);
             // After a crash during the catch-up, a promotion without SQL needs a server that receives nothing.
@@ -213,7 +214,7 @@ internal static class PromotionDecisions
         Decision? first = SyncDecisions.PrepareSynchronous(view, lease);
         if (first is not null && first.Rule != NodeRule.LeaderSyncNames) return first;
         return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}, although it does not accept connections yet",
-            new RunAction(new PromoteAction(lease.Epoch)
-            { From = end.Timeline, BlocksCommits = first is not null, Skips = TimelineRules.Skipped(view.Observed, new(end.Timeline, end.Lsn)) }));
+            new RunAction(TimelineRules.Promotion(view.Observed, lease.Epoch, new(end.Timeline, end.Lsn)) with
+            { From = end.Timeline, BlocksCommits = first is not null }));
     }
 }

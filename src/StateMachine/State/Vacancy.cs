@@ -75,6 +75,14 @@ public sealed record Stand(
     /// <summary>What its agent knows about the past of the data. Left out of snapshots for continuous data, for lower feature levels.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public DataContinuity Continuity { get; init; }
+
+    /// <summary>
+    /// Whether a member that has missed the last promotion has found no record of a later timeline, in its files or in
+    /// the WAL archive. <see cref="Timeline"/> cannot show that, because it is the timeline of the replay position.
+    /// From feature level <see cref="FeatureLevels.EvidenceLevel"/> on.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool HasNoLaterWal { get; init; }
 }
 
 /// <summary>A node's refusal to stand.</summary>

@@ -28,5 +28,5 @@ internal enum CommandTag : byte
     // Kinds of feature level 9.
     ReportWitness = 176, SetProxy, RemoveProxy,
     // Kinds of feature level 10.
-    RecordConnection = 192, AnswerConnection, ReportWalGap,
+    RecordConnection = 192, AnswerConnection, ReportWalGap, StandWithoutLaterWal,
 }

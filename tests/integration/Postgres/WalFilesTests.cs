@@ -47,6 +47,35 @@ public sealed class WalFilesTests
         Assert.Equal(earlier, wal.EndAfter(control.CheckpointLocation));
     }
 
+    /// <summary>A WAL receiver stores the history and the start of the segment before any record of the new timeline.</summary>
+    [Fact]
+    public async Task Records_of_a_later_timeline_are_found_also_if_recovery_would_not_reach_them()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("a");
+        await using TestInstance server = await TestInstance.StandbyOfAsync(primary, "b");
+        ControlData control = await server.ControlAsync();
+        Lsn fork = (await server.PromoteAsync()).History.Ancestors[^1].SwitchPoint;
+        Lsn inNextSegment = await LsnAsync(server, "SELECT pg_logical_emit_message(true, 'test', 'x') FROM pg_switch_wal()");
+        await server.StopAsync(StopMode.Immediate);
+        Assert.True(HasLaterTimeline());
+        CutAt(fork);
+        Assert.True(HasLaterTimeline());
+        CutAt(new(inNextSegment.Value - (inNextSegment.Value % (ulong)control.WalSegmentSizeBytes)));
+        Assert.False(HasLaterTimeline());
+
+        bool HasLaterTimeline() => LocalWal
+            .Readable(server.Settings.DataDir, control, new(new(1), fork), target: new(1), long.MaxValue, default)
+            .Wal.HasLaterTimeline;
+
+        void CutAt(Lsn position)
+        {
+            string name = Divergence.SegmentName(new(2), position, control.WalSegmentSizeBytes);
+            using FileStream file = File.OpenWrite(Path.Combine(server.Settings.DataDir, "pg_wal", name));
+            file.SetLength((long)(position.Value % (ulong)control.WalSegmentSizeBytes));
+            file.SetLength(control.WalSegmentSizeBytes);
+        }
+    }
+
     /// <summary>A promotion ends at the boundary, so an end after the page header would look like a gap.</summary>
     [Fact]
     public async Task Readable_wal_ends_at_the_segment_boundary_before_an_incomplete_first_record()

@@ -306,7 +306,10 @@ public sealed class ScriptPlayer
                 history.Add(new(promotion.ParentTimeline, Rarely && Rarely ? AnyLsn : promotion.ForkLsn));
         }
         return new(AnyVacancy, node, DataOf(node), new(timeline), AnyLsn.As<ProvenEnd>(), AnyLsn.As<ReplayEnd>(), Rarely ? 0 : 1 + (int)Pick(2),
-            history.ToImmutable());
+            history.ToImmutable())
+        {
+            HasNoLaterWal = State.FeatureLevel >= FeatureLevels.EvidenceLevel && timeline < State.LatestPromotion?.Timeline.Value,
+        };
     }
 
     private DeclineElection Decline(NodeName node) => new(AnyVacancy, node, DataOf(node), "nicht bereit");
