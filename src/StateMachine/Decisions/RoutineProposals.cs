@@ -42,7 +42,9 @@ public static class RoutineProposals
         bool isLost = view.Observed.Raft.Timers.LeaseAtMs < memory.RenewedAtMs && view.NowMs - memory.RenewedAtMs > settings.RetryTimeoutMs;
         long ttlMs = AgentRestartDecisions.TtlMs(view);
         bool hasTerms = unbounded == lease.Unbounded && (ttlMs == settings.TtlMs || ttlMs == lease.TtlMs);
-        if (!first && !doubted && !isLost && view.NowMs - memory.RenewedAtMs < settings.RenewalIntervalMs && hasTerms) return null;
+        bool isAsked = view.Memory.Sync.Absence?.NeedsRenewal(view.NowMs, memory.RenewedAtMs) == true;
+        if (!first && !doubted && !isLost && !isAsked
+            && view.NowMs - memory.RenewedAtMs < settings.RenewalIntervalMs && hasTerms) return null;
         Lsn last = view.Server switch
         {
             PrimaryServer primary => primary.WriteLsn,

@@ -4,6 +4,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -52,7 +53,7 @@ internal static class ShutdownDecisions
         if (view.State.Settings.Pause) return LeaveAlone(view);
         if (view.Server is not ServerStopped && StallRules.Hangs(view))
             return Decision.Do(NodeRule.StallFence, $"the agent is shutting down, and {StallRules.Describe(view)}; killing PostgreSQL, because a clean shutdown would hang", new Fence());
-        if (ShutdownSwitchover.Decide(view) is { } switchover) return switchover;
+        if ((AwaitSuccessor(view) ?? ShutdownSwitchover.Decide(view)) is { } first) return first;
         if (view.Server is not ServerStopped)
             return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; stopping PostgreSQL cleanly before releasing the lease",
                 new RunAction(new StopAction(true)));
@@ -66,6 +67,23 @@ internal static class ShutdownDecisions
         return SyncDecisions.WidenSetAgain(view, lease) ?? Decision.Do(NodeRule.ShutdownRelease, "the agent is shutting down; releasing the lease now that PostgreSQL has stopped",
             new GiveAway(new ReleaseLeader(lease.Epoch, view.Self, VacancyReason.Shutdown, $"{view.Self} was shut down",
                 LeaseDecisions.ShutdownLsn(view), ShutdownSwitchover.Candidate(view))));
+    }
+
+    /// <summary>
+    /// Keeps the primary running until its promotion is recorded and a member can take over. A timeline that no standby
+    /// has followed would be abandoned. Without a quorum, the stop has to begin well before the lease ends.
+    /// </summary>
+    private static Decision? AwaitSuccessor(NodeView view)
+    {
+        if (view.Server is not PrimaryServer || view.Lease?.Permits(view.NowMs + (view.State.Settings.TtlMs / 3)) != true)
+            return null;
+        if (view.State.Leadership is not Led led) return LeaderDecisions.WhenLeading(view);
+        if (view.Memory.Successor is not { OverAtMs: null } wait) return null;
+        // A member that needs a rewind waits for the first checkpoint.
+        return !led.Checkpointed
+            ? LeaderDecisions.WhenLeading(view)
+            : Decision.Wait(NodeRule.ShutdownAwaitSuccessor,
+                $"the agent is shutting down; clients are served until {string.Join(" or ", wait.Awaited)} can take over");
     }
 
     internal static Decision StopThenEnd(NodeView view, NodeRule rule, string reason)

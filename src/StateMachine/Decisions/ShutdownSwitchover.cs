@@ -33,7 +33,8 @@ internal static class ShutdownSwitchover
         // The election would cancel a later switchover away from this member anyway, so the immediate request replaces it.
         if (state.Handover is { } request && (request.IsDue(view.UnixNowMs) || request.Leader != view.Self))
             return request.Kind == HandoverKind.Switchover ? SwitchoverDecisions.SwitchAway(view) : null;
-        if (view.Memory.HasSwitchedForShutdown || view.NowMs - toldMs >= RequestMs || state.Operation is not null
+        if (view.Memory.HasSwitchedForShutdown || view.NowMs - (view.Memory.Successor?.OverAtMs ?? toldMs) >= RequestMs
+            || state.Operation is not null
             || Takeover.Assess(state, TakeoverPurpose.Switchover).Best(ObstacleKind.Lag) is null) return null;
         return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; requesting a switchover, which pauses the poolers",
             new Propose(new RequestHandover(HandoverKind.Switchover, view.Self, null, null, null)));

@@ -47,6 +47,8 @@ public sealed record NodeMemory
     public ClearHandover? Cancellation { get; init; }
     /// <summary>Whether a switchover has been pending since the agent was told to shut down.</summary>
     public bool HasSwitchedForShutdown { get; init; }
+    /// <summary>The wait of a primary that is shutting down for a member that can take over; otherwise null.</summary>
+    public SuccessorWait? Successor { get; init; }
     /// <summary>Whether the primary on this node serves its clients.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
     /// <summary>The disks.</summary>

@@ -51,6 +51,8 @@ public sealed record SyncMemory
     public ImmutableSortedDictionary<NodeName, long> AbsentSince { get; init; } = ImmutableSortedDictionary<NodeName, long>.Empty;
     /// <summary>What the connected standbys confirm, on a primary of a synchronous cluster.</summary>
     public ImmutableSortedDictionary<NodeName, StandbyPulse> Pulses { get; init; } = ImmutableSortedDictionary<NodeName, StandbyPulse>.Empty;
+    /// <summary>On the primary, while no standby of the set confirms WAL and stays; otherwise null.</summary>
+    public AbsenceTracker? Absence { get; init; }
     /// <summary>On a primary of a synchronous cluster: the connections with each member's name.</summary>
     public ImmutableSortedDictionary<NodeName, ConnectionTracker> Connections { get; init; } =
         ImmutableSortedDictionary<NodeName, ConnectionTracker>.Empty;

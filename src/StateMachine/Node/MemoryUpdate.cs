@@ -23,7 +23,7 @@ internal static class MemoryUpdate
             Actions = known.Actions.Observe(world, arming),
             Replication = known.Replication.Observe(world, server, missing, known.Actions.Last?.EndedMs),
             Slots = OfSlots(known.Slots, world, server),
-            Sync = SyncKeeper.Observe(world, known.Sync, lookedMs, world.Sync.Contacts),
+            Sync = SyncKeeper.Observe(world, known.Sync, lookedMs, world.Sync.Contacts, known.Routine.RenewedAtMs),
             // A primary reaches its standbys, which says nothing of a primary.
             Pledges = world.State.Leader == world.Self
                 ? known.Pledges
@@ -33,6 +33,7 @@ internal static class MemoryUpdate
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
             CandidateLag = SwitchoverDecisions.ObserveCandidateLag(known.CandidateLag, world),
             CandidateReplay = ReplayWait.Observe(known.CandidateReplay, world),
+            Successor = SuccessorWait.Observe(known.Successor, world),
             ArchiveFailover = ArchiveFailoverDecisions.Observe(known.ArchiveFailover, world),
             Disks = known.Disks.Observe(world.Directory.DiskProbe, world.Raft.DiskProbe, now, world.State.Settings.TtlMs,
                 StallLimits.LimitMs(world)),

@@ -191,7 +191,9 @@ public sealed partial class NodeCore
     }
 
     /// <summary>Of whose host it must be known whether it answers: the primary that a synchronous standby watches, or a silent standby of this one.</summary>
-    private static NodeName? Watched(NodeView view) => PledgeRules.Reached(view) ?? PledgeRules.Doubted(view);
+    private static NodeName? Watched(NodeView view) =>
+        PledgeRules.Reached(view) ?? view.Memory.Successor?.Doubted
+            ?? LastStandbyRules.Doubted(view) ?? PledgeRules.Doubted(view);
 
     /// <summary>Remembers a pledge that was sent, and says whom to reach now.</summary>
     private static NodeName? Watch(Outbox outbox, NodeObservation seen, NodeView view)
@@ -249,6 +251,8 @@ public sealed partial class NodeCore
         // The end of an attempt wakes the node.
         if (!seen.Sync.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Pledges.Contact));
         if (PledgeRules.NextCheckMs(view) is { } check) At(check);
+        if (LastStandbyRules.NextLookMs(view) is { } look) At(look);
+        if (next.Successor is { OverAtMs: null }) At(now + SynchronousIntervalMs);
         if (next.RemoteOutage is not null || next.Lease.UnrenewedSinceMs is not null) At(now + StallRules.LookMs);
         if (ClientRules.NextMs(view) is { } clients) At(clients);
         if (next.Task is { IsOpen: true, Task.State: TaskState.Pending }) At(now + OperationRules.LookMs);

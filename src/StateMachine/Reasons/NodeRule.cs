@@ -220,6 +220,7 @@ public sealed class NodeRule
     internal static readonly NodeRule ShutdownNotCurrent = new("shutdown.not-current", RuleKind.Routine);
     internal static readonly NodeRule ShutdownRelease = new("shutdown.release", RuleKind.Routine);
     internal static readonly NodeRule ShutdownStandby = new("shutdown.standby", RuleKind.Routine);
+    internal static readonly NodeRule ShutdownAwaitSuccessor = new("shutdown.await-successor", RuleKind.Routine);
     internal static readonly NodeRule ShutdownRestart = new("shutdown.restart", RuleKind.Routine);
     internal static readonly NodeRule ShutdownStopLeader = new("shutdown.stop-leader", RuleKind.Routine);
     internal static readonly NodeRule ShutdownUnheard = new("shutdown.unheard", RuleKind.Routine);

@@ -75,14 +75,15 @@ internal static class SyncDecisions
 
     /// <summary>
     /// A synchronous standby that is about to go says so, as one with <c>nosync</c>, and gives the primary the time for two turns to put another in its place:
-    /// commits do not wait for it then.
+    /// commits do not wait for it then. The last standby is kept for <see cref="LastStandbyRules.LeaveMs"/> before that.
     /// </summary>
     internal static Decision? LeaveSetFirst(NodeView view, Decision? decided)
     {
         if (decided is null || !decided.Effects.Any(static effect => effect is RunAction) || !SyncKeeper.IsManaged(view.State)) return decided;
         if (view is not { Server: StandbyServer { IsStreaming: true }, State.Leadership: Led, Data: PresentData data }
             || !view.State.Sync.Contains(view.Self, data.Incarnation)) return decided;
-        return view.Memory.Sync.LeavingSinceMs is { } since && view.NowMs - since >= 2 * view.State.Settings.LoopWaitMs
+        return view.Memory.Sync.LeavingSinceMs is { } since
+            && view.NowMs - since >= LastStandbyRules.LeaveMs + (2 * view.State.Settings.LoopWaitMs)
             ? decided
             : Decision.Wait(NodeRule.SyncLeave, $"{decided.Reason}; first waiting for the primary to remove this member from the synchronous standbys");
     }

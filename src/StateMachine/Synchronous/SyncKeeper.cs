@@ -25,9 +25,6 @@ public static class SyncKeeper
     /// <summary>The pause after a change of the names that failed.</summary>
     internal const long RetryMs = 1_000;
 
-    /// <summary>How long after the commit of a major upgrade the set waits for its standbys.</summary>
-    private const long UpgradeMs = 15_000;
-
     /// <summary>Whether the log keeps the set by the rules of this program.</summary>
     public static bool IsManaged(ClusterState state) => state.FeatureLevel >= FeatureLevels.SynchronousLevel;
 
@@ -40,7 +37,9 @@ public static class SyncKeeper
     /// <param name="memory">What was known.</param>
     /// <param name="lookedMs">When the look at PostgreSQL began, CLOCK_BOOTTIME milliseconds.</param>
     /// <param name="contacts">What came of attempts to reach standbys.</param>
-    internal static SyncMemory Observe(NodeObservation world, SyncMemory memory, long lookedMs, ImmutableArray<Contact> contacts)
+    /// <param name="proposedMs">When the last renewal of the lease was proposed.</param>
+    internal static SyncMemory Observe(
+        NodeObservation world, SyncMemory memory, long lookedMs, ImmutableArray<Contact> contacts, long proposedMs)
     {
         ImmutableSortedDictionary<NodeName, long> absent = AbsentSince(world, memory);
         ImmutableSortedDictionary<NodeName, StandbyPulse> pulses = StandbyPulse.Observe(memory.Pulses, world, lookedMs, contacts);
@@ -49,6 +48,7 @@ public static class SyncKeeper
         {
             AbsentSince = absent,
             Pulses = pulses,
+            Absence = AbsenceTracker.Observe(memory.Absence, world, pulses, proposedMs),
             Connections = ConnectionTracker.Observe(memory.Connections, world),
             Asked = asked == memory.Asked.Index ? memory.Asked : (asked, world.NowMs),
         };
@@ -148,9 +148,6 @@ public static class SyncKeeper
 
         if (view.Memory.Sync.Ordered is { Names: null }) return new(null, null, view.Memory.Sync.Progress);
         ImmutableArray<SyncMember> wanted = SyncPolicy.Choose(view, server, view.Memory.Sync.AbsentSince);
-        // After a major upgrade the standbys start later than the primary. Commits wait for them briefly, instead of going on alone.
-        if (wanted.IsEmpty && !sync.Standbys.IsEmpty && view.State.Upgrade is { } upgrade && Math.Abs(view.UnixNowMs - upgrade.UnixMs) < UpgradeMs)
-            return new(null, null, view.Memory.Sync.Progress with { IsMoving = true });
         // Names on their way count as set and not proven: what cannot wait for their proof is done meanwhile.
         SyncNames? ordered = view.Memory.Sync.Ordered?.Names, known = ordered
             ?? (names.IsManaged ? SyncNames.Parse(names.InForce, view.State.Members.Keys) : null);
@@ -211,6 +208,8 @@ public static class SyncKeeper
         int confirmed = Math.Max(0, sync.Standbys.Length - sync.Quorum);
         string waiting = step switch
         {
+            null when view.Memory.Sync is { Absence: not null, Pulses.IsEmpty: true } && !wanted.IsEmpty =>
+                $"{string.Join(" or ", wanted.Select(static member => member.Node))} to connect",
             null => string.Join(", ", sync.Standbys.Where(member => view.Memory.Sync.Pulses.GetValueOrDefault(member.Node) is { IsSilent: true })
                 .Select(static member => $"{member.Node} to confirm the WAL that was sent to it")),
             ChangeMembers => "the Raft log to record the synchronous set",

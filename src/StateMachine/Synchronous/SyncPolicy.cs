@@ -5,7 +5,6 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Sites;
-using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -14,8 +13,6 @@ namespace Patroni.Raft.StateMachine.Synchronous;
 /// <summary>Which of the connected standbys are to be synchronous.</summary>
 public static class SyncPolicy
 {
-    private const long LongestAbsenceMs = 3_000;
-
     /// <summary>A standby for which commits could wait.</summary>
     /// <param name="Member">The member.</param>
     /// <param name="Tags">Its tags.</param>
@@ -66,6 +63,8 @@ public static class SyncPolicy
             if (unable is null && CandidateOf(view, server, member, absentSince) is { } candidate) able.Add(candidate);
             else passedOver?.Add(member.Name, unable ?? WhyNotHeard(view, server, member.Name));
         }
+        if (!able.Exists(static one => one.Position.IsValid && one.Doubt < StandbyPulse.Silent)
+            && LastStandbyRules.KeepsSet(view) && Kept(view) is { IsEmpty: false } kept) return kept;
         SiteChoice sites = SiteChoice.Of(state, view.Self);
         NodeName? successor = SwitchoverPlanner.CandidateOf(state);
         Drop(SyncReason.Site, one => one.Member.Name != successor && !sites.Allows(one.Tags.Site));
@@ -116,6 +115,12 @@ public static class SyncPolicy
         return [.. chosen.OrderBy(static member => member.Name).Select(static member => new SyncMember(member.Name, member.Report.Incarnation))];
     }
 
+    /// <summary>The standbys of the set whose confirmations would still count.</summary>
+    private static ImmutableArray<SyncMember> Kept(NodeView view) => view.State.Sync.Standbys.RemoveAll(standby =>
+        view.State.Members.GetValueOrDefault(standby.Node) is not { } member || member.Report.Incarnation != standby.Incarnation
+        || Fitness.IsDiverged(view.State, member.Name) || HasNamesake(view, member.Name)
+        || WhyUnproven(view, member) is not null);
+
     /// <summary>A member enters the set only through a connection that is proven to be its own.</summary>
     private static SyncReason? WhyUnproven(NodeView view, Member member) => ConnectionRules.VerdictOf(view, member) switch
     {
@@ -143,27 +148,10 @@ public static class SyncPolicy
             return isMember || doubt < StandbyPulse.Silent ? new(member, MemberTags.Of(member.Report), isMember, PositionOf(row, settings), doubt) : null;
         }
         // Who was synchronous and is about to connect again, as after a change of the primary, is not exchanged for that.
-        return isMember && absentSince.TryGetValue(member.Name, out long since) && view.NowMs - since < AbsenceMs(view, server)
+        long patienceMs = Math.Min(settings.LoopWaitMs, LastStandbyRules.LongestAbsenceMs);
+        return isMember && absentSince.TryGetValue(member.Name, out long since) && view.NowMs - since < patienceMs
             ? new(member, MemberTags.Of(member.Report), true, default, 0)
             : null;
-    }
-
-    /// <summary>
-    /// When all standbys vanish, the primary's own port may be the cause, and they get the time to probe it and to report
-    /// that. A single standby has more likely crashed, so it gets that time only after it has reported the lost stream.
-    /// </summary>
-    private static long AbsenceMs(NodeView view, PrimaryServer server)
-    {
-        ClusterState state = view.State;
-        long usual = Math.Min(state.Settings.LoopWaitMs, LongestAbsenceMs);
-        if (StallLimits.Target(state) is not { } target || state.Settings.PrimaryStallTimeoutMs == 0
-            || state.Members.Keys.Any(name => ServerFacts.RowOf(server, name) is { IsStreaming: true })) return usual;
-        return StallLimits.Witnesses(state).Where(static witness => witness.Report.State == PostgresState.Running).ToArray() switch
-        {
-            [] => usual,
-            [{ Report.ReplicationState: "streaming" }] => LongestAbsenceMs,
-            _ => target.IntervalMs + StallRules.SilenceMs + StallRules.LookMs,
-        };
     }
 
     private static SyncReason WhyNotHeard(NodeView view, PrimaryServer server, NodeName name) =>

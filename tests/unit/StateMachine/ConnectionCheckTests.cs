@@ -191,7 +191,7 @@ public sealed class ConnectionCheckTests
         {
             Raft = view.Observed.Raft with { Timers = ExpiryTimers.Empty.Observe(cluster.State, hasQuorum ? nowMs : 0) },
         };
-        view = view.WithSync(memory = SyncKeeper.Observe(seen, memory, nowMs, []));
+        view = view.WithSync(memory = SyncKeeper.Observe(seen, memory, nowMs, [], 0));
         foreach (RecordConnection check in ConnectionRules.Due(view)) cluster.Accept(check);
         return view;
     }

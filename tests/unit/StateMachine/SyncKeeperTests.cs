@@ -157,7 +157,8 @@ public sealed class SyncKeeperTests
         Assert.Equal("sync.leave", asked.Rule);
         SyncMemory leaving = view.Memory.Sync.After(asked, view);
         Assert.Equal(view.NowMs, leaving.LeavingSinceMs);
-        NodeView later = view.WithSync(leaving).WithNowMs(view.NowMs + (2 * cluster.State.Settings.LoopWaitMs));
+        NodeView later = view.WithSync(leaving)
+            .WithNowMs(view.NowMs + LastStandbyRules.LeaveMs + (2 * cluster.State.Settings.LoopWaitMs));
         Assert.Equal("operator.restart", NodeDecisions.Decide(later).Rule);
         cluster.Accept(cluster.Sync(0, "c"));
         Assert.Equal("operator.restart", NodeDecisions.Decide(view.WithState(cluster.State)).Rule);
@@ -311,25 +312,11 @@ public sealed class SyncKeeperTests
         for (long now = 50_000; now < 60_000; now += 1000)
         {
             PrimaryServer server = (PrimaryServer)view.Server with { Activity = new() { FlushLsn = new(2000), WaitingXid = now < 56_000 ? waitingXid : 0 } };
-            memory = SyncKeeper.Observe(view.WithNowMs(now).WithServer(server).Observed, memory, now, []);
+            memory = SyncKeeper.Observe(view.WithNowMs(now).WithServer(server).Observed, memory, now, [], 0);
         }
         Assert.Equal(silent, string.Join(' ', memory.Pulses.Where(static pulse => pulse.Value.IsSilent).Select(static pulse => pulse.Key)));
         // A standby that flushes all WAL still protects the other commits, so only a spare may replace it.
         Assert.Equal(flushedByB < 2000, memory.Pulses[B].IsLost(ttlMs: 3_000));
-    }
-
-    [Theory]
-    [InlineData("streaming", 2_900, true)]
-    [InlineData("streaming", 3_000, false)]
-    [InlineData("", 4_400, true)]
-    [InlineData("", 4_500, false)]
-    public void Only_standby_that_reports_a_lost_stream_gets_the_time_to_probe_the_primary(string reported, long absentMs, bool stays)
-    {
-        TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3,"synchronous_mode":true}""", "a", "b").Upgraded();
-        cluster.Accept(cluster.Sync(0, "b"));
-        cluster.Accept(new TouchMember(B, cluster.State.Members[B].Report with { ReplicationState = reported }));
-        NodeView view = Primary(cluster, SyncMemory.Empty, new("\"b\"", true), Row("pg_receivewal"));
-        Assert.Equal(stays, !SyncPolicy.Choose(view, (PrimaryServer)view.Server, view.Memory.Sync.AbsentSince.Add(B, view.NowMs - absentMs)).IsEmpty);
     }
 
     /// <summary>One turn of a core; what it proposes is applied.</summary>

@@ -78,7 +78,7 @@ internal static class WaitingCases
         ["switchover.clients-return"] = (30, "switchover.prepare", Leader(Primary, AskSwitchover).HoldingClients()),
         ["switchover.stay-down"] = (30, "follow.start", Follower(Stopped).HoldingClients()),
         ["sync.leave"] =
-            (4, "shutdown.standby", Follower(Streaming, Fast).Ending().WithSync(SyncMemory.Empty with { LeavingSinceMs = Now })),
+            (7, "shutdown.standby", Follower(Streaming, Fast).Ending().WithSync(SyncMemory.Empty with { LeavingSinceMs = Now })),
     };
 
     /// <summary>With the code of the problem.</summary>

@@ -55,6 +55,8 @@ public sealed partial class WaitingRuleTests
         "upgrade.hold", "upgrade.switch",
         // PlannedStopTests and BacklogRulesTests check these limits.
         "stop.preparing", "stop.await-standbys", "shutdown.archive",
+        // SuccessorWaitTests checks these limits.
+        "shutdown.await-successor",
         // A reload that fails is a configuration problem.
         "recovery.resume-archive",
         // The request is withdrawn after 30 s.
