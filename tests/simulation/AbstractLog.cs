@@ -48,7 +48,7 @@ internal sealed class AbstractLog(World world)
         }
     }
 
-    private bool Votes(SimNode node) => node.File.WantsVote || !State.IsNonVoter(node.Name);
+    private bool Votes(SimNode node) => !node.IsOutside && (node.File.WantsVote || !State.IsNonVoter(node.Name));
 
     private bool CanCommit => Leader is { IsConnected: true } && HasQuorum;
 
@@ -333,7 +333,9 @@ internal sealed class AbstractLog(World world)
 
     private static string Describe(object command)
     {
-        string text = command.ToString()!;
+        string text = command is SetSyncState set
+            ? $"SetSyncState [{string.Join(", ", set.Standbys.Select(static one => one.Node))}], quorum {set.Quorum}"
+            : command.ToString()!;
         return text.Length > 260 ? text[..260] + "..." : text;
     }
 

@@ -59,6 +59,7 @@ internal sealed class CommitLedger(World world)
         Wal acknowledged = new Wal(wal.Branch, Math.Min(wal.Length, released)).Whole;
         world.Oracle.CheckSilent(node, acknowledged);
         if (!isAlone) CheckSecondCopy(node, acknowledged);
+        else world.HostLoss?.AcknowledgedAlone(node);
         Acknowledge(acknowledged);
     }
 

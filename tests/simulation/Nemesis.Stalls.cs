@@ -108,7 +108,7 @@ internal sealed partial class Nemesis
         world.After(100, () => CrashAgain(node));
     }
 
-    private bool ServesNewClient(SimNode node) =>
+    public bool ServesNewClient(SimNode node) =>
         node is { AnswersAsPrimary: true, Pg.Stall: StallFault.None or StallFault.Overload or StallFault.StandbysBlocked or StallFault.SendersStopped }
         && node.Pg.Sync.Released([.. world.Nodes.Where(standby => node.Pg.Stall != StallFault.SendersStopped && node.Pg.Serves(standby))
             .Select(static standby => (standby.Name, standby.Pg.Wal.Length))]) > 0;

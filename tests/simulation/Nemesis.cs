@@ -41,8 +41,13 @@ internal sealed partial class Nemesis(World world)
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
         if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades or Plot.WaysOut
-            or Plot.Sites or Plot.Mishaps or Plot.Evidence || world.Archive.IsOn)
+            or Plot.Sites or Plot.Mishaps or Plot.Evidence or Plot.HostLoss || world.Archive.IsOn)
             (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
+        if (world.HostLoss is { } script)
+        {
+            script.Tick();
+            return;
+        }
         if (Plot == Plot.Mishaps) HinderBootstrap();
         // Most worlds are left alone until they have a primary; the others have to form under fire.
         bool patient = world.Rng.Chance(0.75);

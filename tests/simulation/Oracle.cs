@@ -319,9 +319,14 @@ internal sealed class Oracle(World world)
         }
     }
 
-    /// <summary>(e): an operator accepts the loss, or the loss is within the limit of asynchronous replication.</summary>
-    private static bool MayAbandon(LogEntry entry, Vacancy vacancy, SimNode winner, Branch recorded) =>
+    /// <summary>
+    /// (e): an operator accepts the loss, no acknowledged synchronous commit is lost, or the loss is within the limit of
+    /// asynchronous replication.
+    /// </summary>
+    private bool MayAbandon(LogEntry entry, Vacancy vacancy, SimNode winner, Branch recorded) =>
         entry.Before.Handover is { AcceptsDataLoss: true } || entry.Envelope.Command is RequestHandover { AcceptsDataLoss: true }
+        || (entry.Before is { Sync.Leader: not null, Settings.CheckTimeline: false }
+            && world.Commits.Acknowledged?.IsPrefixOf(winner.Pg.Wal) != false)
         || (entry.Before is { Sync.Leader: null, Settings: { SynchronousMode: SynchronousMode.Off, CheckTimeline: false } settings }
             && Lsn.Lag(winner.Pg.Wal.CommonWith(new(recorded, recorded.End)).End, vacancy.LastLeaderLsn) <= settings.MaximumLagOnFailover);
 
@@ -409,7 +414,7 @@ internal sealed class Oracle(World world)
         if (!state.IsStandbyCluster && (leader.Pg.State != Processes.Primary || !leader.AgentUp)) return $"the leader {leader.Name} is {leader.Pg.State}";
         foreach (SimNode node in world.Nodes)
         {
-            if (!node.HasPostgres || node == leader) continue;
+            if (!node.HasPostgres || node == leader || node.IsOutside) continue;
             if (!node.AgentUp) return $"the agent of {node.Name} is down";
             if (StatesItsReason(node) || (node.Traits.NoStream && node.LastDecision?.Rule == NodeRule.All["follow.no-archive"])) continue;
             if (node.Pg is not { State: Processes.Standby, IsStreaming: true })

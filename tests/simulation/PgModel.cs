@@ -36,6 +36,8 @@ internal sealed class PgModel(World world, SimHost host)
 {
     private const int UnattendedStopMs = 5000;
 
+    private readonly HalfOpenConnections halfOpen = new(world, host);
+
     /// <summary>The longest WAL that the files held when the server was started.</summary>
     private Wal? received;
     private Incarnation revertedIncarnation;
@@ -230,7 +232,10 @@ internal sealed class PgModel(World world, SimHost host)
     /// <summary>What the agent finds when it reads the files.</summary>
     public ReadableWal ReadFiles() =>
         new(Readable.Timeline, Readable.End,
-            readable is null && Wal.Incomplete is { } record ? Wal.LsnOf(record.End) : null);
+            readable is null && Wal.Incomplete is { } record ? Wal.LsnOf(record.End) : null)
+        {
+            HasLaterTimeline = Wal.Whole.Timeline > Wal.Of(Wal.Branch, Replayed).Timeline,
+        };
 
     /// <summary>The only timeline that recovery follows until the next start; unknown for the latest.</summary>
     public TimelineId FixedTimeline { get; set; }
@@ -597,7 +602,8 @@ internal sealed class PgModel(World world, SimHost host)
                         Run = Life,
                     },
                 },
-            Processes.Standby => Standby(EndIsKnown ? Wal : Wal.Of(Wal.Branch, Replayed)),
+            // PostgreSQL shows the timeline of the replay position.
+            Processes.Standby => Standby(EndIsKnown && world.HostLoss is null ? Wal : Wal.Of(Wal.Branch, Replayed)),
             _ => new ServerStarting(localSinceMs) { IsStopping = State == Processes.Stopping },
         };
     }
@@ -607,7 +613,7 @@ internal sealed class PgModel(World world, SimHost host)
     /// whoever offers a primary by its connections is misled by that, which is a known limit.
     /// </summary>
     private System.Collections.Immutable.ImmutableArray<ConnectedStandby> ConnectedStandbys() =>
-        [.. world.Nodes.Where(node => IsConnected(node) && (!node.Pg.IsHung || world.Options.Plot == Plot.Standbys))
+        [.. halfOpen.With(world.Nodes.Where(node => IsConnected(node) && (!node.Pg.IsHung || world.Options.Plot == Plot.Standbys))
             .Select(
                 node => new ConnectedStandby(node.Name.Value, true, node.Pg.Wal.End.As<WriteEnd>(),
                     (world.Breaks(Mutation.SyncAddBeforeFlush) ? new(ulong.MaxValue) : node.Pg.Wal.End).As<FlushEnd>(),
@@ -615,7 +621,7 @@ internal sealed class PgModel(World world, SimHost host)
                 {
                     SentLsn = Stall == StallFault.SendersStopped ? node.Pg.Wal.End : Wal.End,
                     Id = ((ulong)Life << 32) + node.Pg.connection,
-                }),
+                })),
             .. world.Copy.RowsOn(host)];
 
     /// <summary>Whether a standby confirms to this server what it has.</summary>

@@ -100,4 +100,6 @@ internal enum Plot
     /// be promoted before the end of its WAL. Then the primary is lost.
     /// </summary>
     Evidence,
+    /// <summary>One host is lost for good during planned work on a production cluster.</summary>
+    HostLoss,
 }

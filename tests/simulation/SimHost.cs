@@ -76,6 +76,13 @@ internal abstract class SimHost
     public bool InGroup => Group == 0 && !RaftCut && !RaftDisk.Hangs && HostUp && !IsFrozen && !world.AreSitesCut(this, world.Log.Leader);
     public bool IsConnected => AgentUp && InGroup && CanSend && !CannotReceive;
 
+    /// <summary>Until when its open replication connections stay silent after a network interruption.</summary>
+    public long RetransmitsAt { get; set; }
+    /// <summary>Whether it has not joined the Raft group yet, or was removed.</summary>
+    public bool IsOutside { get; set; }
+    /// <summary>Whether the host does not boot any more.</summary>
+    public bool IsLost { get; set; }
+
     public bool HostUp { get; private set; } = true;
     public Mishap Mishap { get; set; }
     public bool AgentUp { get; private set; }
@@ -181,12 +188,13 @@ internal abstract class SimHost
 
     public void Reboot()
     {
-        if (HostUp) return;
+        if (HostUp || IsLost) return;
         HostUp = true;
         Clock.Reboot(world.Now);
         Guard.ForgetLease();
         // Before the agent, beside it or soon after it: nobody ordered them.
-        bool byItself = HasPostgres && world.Rng.Chance(world.Options.Plot == Plot.Unprovable ? 0.9 : 0.2);
+        bool byItself = HasPostgres && world.HostLoss is null
+            && world.Rng.Chance(world.Options.Plot == Plot.Unprovable ? 0.9 : 0.2);
         if (byItself) world.After(world.Rng.Between(0, 1500), ComeUpByItself);
         world.After(byItself ? world.Rng.Between(0, 2500) : 0, StartAgent);
     }

@@ -114,7 +114,7 @@ internal sealed class SimNode : SimHost
     /// <summary>A new life of the agent knows what the former ones left on disk, and nothing else.</summary>
     public override void StartAgent()
     {
-        if (AgentUp || !HostUp) return;
+        if (AgentUp || !HostUp || IsOutside) return;
         BeginLife();
         turnDue = fencing = ShutdownRequested = false;
         Requests = RequestTracker.None;
@@ -278,7 +278,7 @@ internal sealed class SimNode : SimHost
         {
             ConfigJson = world.Options.BootstrapConfigJson,
             ConfigProblem = Mishap == Mishap.BadDynamicFile ? "patroni.dynamic.json is damaged" : null,
-            ExpectedPeers = world.Nodes.Count,
+            ExpectedPeers = world.Nodes.Count(static node => !node.IsOutside),
         },
         Remote = new() { Sight = remote.Sight, Check = remote.Check },
         Agent = new()
@@ -439,7 +439,7 @@ internal sealed class SimNode : SimHost
             case RestartAgent:
                 KillAgent();
                 // Sometimes later than the extended lease ends.
-                world.After(world.Rng.Between(50, 20_000), StartAgent);
+                world.After(world.Rng.Between(50, world.HostLoss is null ? 20_000 : 1_000), StartAgent);
                 break;
             case SetNames order:
                 names.Set(order);

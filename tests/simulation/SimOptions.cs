@@ -1,3 +1,5 @@
+using Patroni.Raft.Simulation.HostLoss;
+
 namespace Patroni.Raft.Simulation;
 
 /// <summary>The shape of one run; everything follows from the seed.</summary>
@@ -25,6 +27,10 @@ internal sealed record SimOptions
 
     /// <summary>The case of <see cref="Plot.Sites"/>; null in other plots.</summary>
     public SiteCase? Sites { get; init; }
+    /// <summary>The case of <see cref="Plot.HostLoss"/>; null in other plots.</summary>
+    public HostLossCase? HostLoss { get; init; }
+    /// <summary>Whether the run ends without healing, when its case has been judged.</summary>
+    public bool SkipsHealing { get; init; }
     /// <summary>Whether the run writes down what happens.</summary>
     public bool Traced { get; init; }
     /// <summary>By which invariants a violation is run once more and written down; empty for all.</summary>
@@ -99,12 +105,26 @@ internal sealed record SimOptions
     public static SimOptions Of(ulong seed, Mutation mutation = Mutation.None, Plot plot = Plot.None)
     {
         SimOptions options = Shape(seed, mutation, plot);
-        if (!options.Synchronous || plot == Plot.Sites) return options;
+        if (!options.Synchronous || plot is Plot.Sites or Plot.HostLoss) return options;
         // Where every standby must answer, one that has disconnected is enough.
         string mode = new Rng(seed ^ 0x5C5C).Pick(mutation is Mutation.PledgeTooFew or Mutation.SetChangedAfterPledge ? QuorumModes : SynchronousModes);
         if (plot == Plot.CatchUp) mode = "\"synchronous_mode\":true,\"synchronous_mode_strict\":true";
         return options with { BootstrapConfigJson = $"{options.BootstrapConfigJson[..^1]},{mode}}}" };
     }
+
+    public SimOptions With(HostLossCase plan) => this with
+    {
+        HostLoss = plan,
+        DataNodes = plan.DataNodes,
+        Witnesses = plan.Witnesses,
+        BootstrapConfigJson = HostLossCase.Settings,
+        Guard = true,
+        Synchronous = true,
+        RaftTrouble = false,
+        LeaderChurn = false,
+        MomentRate = 0,
+        ChaosMs = 240_000,
+    };
 
     private static SimOptions Shape(ulong seed, Mutation mutation, Plot plot)
     {
@@ -133,6 +153,7 @@ internal sealed record SimOptions
         return plot switch
         {
             Plot.None => options,
+            Plot.HostLoss => options.With(HostLossCase.Of(seed)),
             Plot.Promises =>
                 options with
                 {
@@ -290,5 +311,7 @@ internal sealed record SimOptions
     public override string ToString() =>
         $"{DataNodes} data nodes{(Witnesses == 0 ? "" : Witnesses == 1 ? " and a witness" : $" and {Witnesses} witnesses")}, guard "
         + $"{(Guard ? "on" : "OFF (fault class 'only the agent dies or stops' EXCLUDED)")}, "
-        + $"{(Synchronous ? "synchronous" : "asynchronous")}{(LeaderChurn ? ", churning Raft leaders" : "")}{(Adopts ? ", adopts a running primary" : "")}{(Plot == Plot.None ? "" : $", plot {Plot}")}, {BootstrapConfigJson}{(Mutation == Mutation.None ? "" : $", MUTATION {Mutation}")}";
+        + $"{(Synchronous ? "synchronous" : "asynchronous")}{(LeaderChurn ? ", churning Raft leaders" : "")}{(Adopts ? ", adopts a running primary" : "")}"
+        + $"{(Plot == Plot.None ? "" : $", plot {Plot}")}{(HostLoss is null ? "" : $" {HostLoss}")}, "
+        + $"{BootstrapConfigJson}{(Mutation == Mutation.None ? "" : $", MUTATION {Mutation}")}";
 }

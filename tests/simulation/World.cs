@@ -1,4 +1,5 @@
 using System.Globalization;
+using Patroni.Raft.Simulation.HostLoss;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -7,7 +8,8 @@ namespace Patroni.Raft.Simulation;
 /// <summary>How one run ended.</summary>
 internal sealed record SimResult(SimOptions Options, InvariantViolation? Violation, ulong TraceHash, int Entries, int Elections, int Branches, int Looks,
     int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences,
-    IReadOnlyDictionary<string, int> Decisions, string Report, IReadOnlySet<string> Losses);
+    IReadOnlyDictionary<string, int> Decisions, string Report, IReadOnlySet<string> Losses,
+    (int Steps, UnprotectedState? Excuse) HostLoss);
 
 /// <summary>One run: true time, an event queue, the nodes and everything between them. Single-threaded; no real time, no real randomness.</summary>
 internal sealed class World
@@ -52,6 +54,7 @@ internal sealed class World
         Remote = options.BootstrapConfigJson.Contains("standby_cluster", StringComparison.Ordinal) ? new(this) : null;
         for (int i = 1; i <= options.DataNodes; i++) Add(new(this, new($"n{i}"), PeerKind.Data));
         for (int i = 1; i <= options.Witnesses; i++) Add(new(this, new(i == 1 ? "w" : $"w{i}"), PeerKind.Witness));
+        HostLoss = options.HostLoss is { } plan ? new(this, plan) : null;
     }
 
     public SimOptions Options { get; }
@@ -71,6 +74,7 @@ internal sealed class World
     public OperationOracle Operations { get; }
     public AbstractLog Log { get; }
     public Nemesis Nemesis { get; }
+    public HostLossScript? HostLoss { get; }
 
     /// <summary>The site that the cluster follows; null in worlds without one.</summary>
     public RemoteSite? Remote { get; }
@@ -115,7 +119,8 @@ internal sealed class World
         if (isTold && !options.Traced) return Run(options with { Traced = true });
         return new(options, violation, world.Trace.Hash, world.Log.Entries.Count, world.Oracle.Elections, world.branches, world.looks, world.looksWithPrimary,
             world.looksPaused, world.looksFailsafe, world.thaws, world.unwatched, world.heldBack, world.Oracle.Silences,
-            world.Decisions.Counts, violation is null ? "" : world.Report(violation), world.Operations.Losses);
+            world.Decisions.Counts, violation is null ? "" : world.Report(violation), world.Operations.Losses,
+            (world.HostLoss?.Steps ?? 0, world.HostLoss?.Excuse));
     }
 
     private void Add(SimNode node)
@@ -139,8 +144,10 @@ internal sealed class World
         At(0, Physics);
         At(0, RaftTick);
         Nemesis.Begin();
-        if (!RunUntil(Options.ChaosMs, () => Nemesis.HasJudgedSites) && Options.Sites is not null)
+        if (!RunUntil(Options.ChaosMs, () => Nemesis.HasJudgedSites || HostLoss is { IsJudged: true })
+            && (Options.Sites is not null || HostLoss is not null))
             throw new InvariantViolation("op", $"the cluster was never ready for the fault: {Oracle.WhyNotWhole()}");
+        if (Options.SkipsHealing) return;
         Nemesis.Heal();
         (Archive.LongestArchiveMs, Archive.Tools) = (50, default);
         Trace.Add(Now, "world", "healed: from here on everything must become whole");
@@ -177,6 +184,7 @@ internal sealed class World
             if (next.Order > MostEvents) throw new InvariantViolation("core", $"runs in circles: {MostEvents} events until {next.At} ms");
             Now = next.At;
             action();
+            HostLoss?.AfterEvent();
             if (Now < nextLook) continue;
             nextLook = Now + 250;
             looks++;
@@ -225,6 +233,8 @@ internal sealed class World
 
     public bool CanReach(SimHost from, SimHost to) => from.HostUp && to.HostUp && !from.HostIsFrozen && !to.HostIsFrozen && from.Group == to.Group
         && BrokenLink != (from, to) && BrokenLink != (to, from) && !AreSitesCut(from, to);
+
+    public bool AwaitsRetransmission(SimHost one, SimHost other) => Now < Math.Max(one.RetransmitsAt, other.RetransmitsAt);
 
     /// <summary>Two sites between which nothing passes, including Raft.</summary>
     public string[] CutSites { get; set; } = [];
@@ -277,9 +287,11 @@ internal sealed class World
     public bool Stream(SimHost standby, SimHost? upstream, long atMost)
     {
         if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
-        if (upstream.Pg.IsWalledOff || Copy.HoldsSlotOf(standby, upstream)) return false;
+        if (upstream.Pg.IsWalledOff || AwaitsRetransmission(standby, upstream) || Copy.HoldsSlotOf(standby, upstream))
+            return false;
         // The other plots let the stream break during a shutdown, which is a fault that makes a switchover fail.
         bool drains = Options.Plot is Plot.Operations or Plot.Upgrades or Plot.Archives or Plot.Slowness or Plot.Sites
+                or Plot.HostLoss
             && upstream.Pg is { State: Processes.Stopping, WasWritable: true } && standby.Pg.IsStreaming;
         if (upstream.Pg.State is not (Processes.Primary or Processes.Standby) && !drains) return false;
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier) return false;
@@ -310,6 +322,8 @@ internal sealed class World
         string plot = Options.Plot == Plot.None ? "" : $"SIM_PLOT={Options.Plot} ";
         string again = Options.Mutation == Mutation.None ? $"{plot}SIM_SEED={Options.Seed} dotnet test tests/simulation -c Release --filter Seeds"
             : $"MUTATION={Options.Mutation} dotnet test tests/simulation -c Release --filter Every_broken";
+        if (Options is { HostLoss: { } plan, Mutation: Mutation.None })
+            again += $"\nor, in the sweep: HOST_LOSS={plan} dotnet test tests/simulation -c Release --filter One_host";
         return $"""
             seed {Options.Seed}: {Options}
             violated: {violation.Message}
