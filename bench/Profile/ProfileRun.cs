@@ -34,7 +34,8 @@ internal sealed record ProfileRun(TimeSpan Outage, IReadOnlyList<OracleFinding> 
 
         await profile.SlowDownAsync(Slowness.None);
         return new(outage, await ProfileOracle.WithoutWritesAsync(profile, async () =>
-            [.. await ProfileOracle.LostCommitsAsync(profile, primary), .. await RestoreCheck.RunAsync(profile, primary)]));
+            [.. await ProfileOracle.LostCommitsAsync(profile, primary),
+                .. await new RestoreCheck(profile.Cluster, profile.Archive, profile.Deadline).RunAsync(primary)]));
     }
 
     private static async Task PrepareAsync(ProductionProfile profile, ProfileRow row, HarnessNode primary, HarnessNode[] standbys)

@@ -53,13 +53,15 @@ internal sealed class NewClient : IAsyncDisposable
             try
             {
                 await using var connection = new NpgsqlConnection(node.ConnectionString());
-                await connection.OpenAsync();
+                // Npgsql's own timeout does not end a TLS handshake with a host that has fallen silent.
+                using var login = new CancellationTokenSource(TimeSpan.FromSeconds(connection.ConnectionTimeout + 1));
+                await connection.OpenAsync(login.Token);
                 string sql = $"SET synchronous_commit = {SynchronousCommit}; INSERT INTO served DEFAULT VALUES";
                 await using var command = new NpgsqlCommand(sql, connection) { CommandTimeout = 3 };
                 await command.ExecuteNonQueryAsync();
                 commits.Enqueue((begin, Ledger.Now, node));
             }
-            catch (Exception e) when (WorkloadConnection.IsExpected(e))
+            catch (Exception e) when (e is OperationCanceledException || WorkloadConnection.IsExpected(e))
             {
                 // The gap between two commits is the result.
             }

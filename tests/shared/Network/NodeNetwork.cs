@@ -89,8 +89,10 @@ internal sealed class NodeNetwork : IDisposable
         }
     }
 
-    /// <summary>Takes a node off the bridge for good, so that neither nodes nor clients hear of it again.</summary>
+    /// <summary>Takes a node off the bridge, so that neither nodes nor clients hear of it.</summary>
     public void Unplug(int node) => Shell.Run("ip", "link", "set", Link(node), "nomaster");
+
+    public void Plug(int node) => Shell.Run("ip", "link", "set", Link(node), "master", Bridge);
 
     /// <summary>Lets no packet of one node's log reach another: neither its requests nor its answers.</summary>
     public void CutLog(int from, int to)

@@ -17,11 +17,13 @@ internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options)
         string[] verb = node == first
             ? ["init", ProductionProfile.Scope, "--production"]
             : ["join", (await RunAsync(first, ["token", "-c", first.ClusterFile])).Trim()];
+        string[] postgres = node.IsWitness
+            ? ["--witness"]
+            : ["--port", $"{node.PostgresPort}", "--data-dir", node.DataDirectory, "--bin-dir", cluster.PostgresBinaries];
         await RunAsync(node,
         [
             .. verb, "--no-start", "--name", node.Name, "--address", node.Address, "--file", node.ClusterFile,
-            "--port", $"{node.PostgresPort}", "--api-port", $"{node.ApiPort}", "--raft-port", $"{node.RaftPort}",
-            "--data-dir", node.DataDirectory, "--raft-dir", node.RaftDirectory, "--bin-dir", cluster.PostgresBinaries,
+            "--api-port", $"{node.ApiPort}", "--raft-port", $"{node.RaftPort}", "--raft-dir", node.RaftDirectory, .. postgres,
         ]);
     }
 
@@ -39,7 +41,7 @@ internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options)
             // The manual asks for ten times the round trip.
             file["raft"]!["election_timeout"] = $"{(int)Math.Max(500, 10_000 * options.MaximumLatency)}ms";
         }
-        file.Merge(ProfileSettings.Own(node));
+        if (!node.IsWitness) file.Merge(ProfileSettings.Own(node));
         file["site"] = site;
         file["raft"]!["voter"] = node.IsVoter;
         await File.WriteAllTextAsync(node.ClusterFile, file.ToJsonString());

@@ -16,7 +16,7 @@ internal static class ProfileOracle
             .. await LostCommitsAsync(profile, primary),
             .. await FeedCheck.RunAsync(profile, primary),
             .. await ReplicaCheck.RunAsync(profile, primary, standbys),
-            .. await RestoreCheck.RunAsync(profile, primary),
+            .. await new RestoreCheck(profile.Cluster, profile.Archive, profile.Deadline).RunAsync(primary),
         ]);
     }
 

@@ -4,23 +4,26 @@ using System.Text.Json.Nodes;
 namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>A server that is restored from the backup and the archive has the rows of the primary.</summary>
-internal static class RestoreCheck
+/// <param name="cluster">The cluster.</param>
+/// <param name="archive">Its repository.</param>
+/// <param name="deadline">How many seconds the archiving of a backlog may take.</param>
+internal sealed class RestoreCheck(ICluster cluster, BackupArchive archive, int deadline)
 {
-    public static async Task<List<OracleFinding>> RunAsync(ProductionProfile profile, HarnessNode primary)
+    public async Task<List<OracleFinding>> RunAsync(HarnessNode primary)
     {
         string expected = await TableContents.ReadAsync(primary.ConnectionString());
         try
         {
-            await DrainAsync(profile, primary);
+            await DrainAsync(primary);
         }
         catch (TimeoutException e)
         {
             return [new(Violation.IncompleteRestore, e.Message)];
         }
-        string directory = Directory.CreateDirectory(Path.Combine(profile.Cluster.Root, "restored")).FullName;
+        string directory = Directory.CreateDirectory(Path.Combine(cluster.Root, "restored")).FullName;
         string log = directory + ".log";
         File.Delete(log);
-        string? found = await RestoreAsync(profile, directory, log);
+        string? found = await RestoreAsync(directory, log);
         Directory.Delete(directory, recursive: true);
         return found == expected ? [] :
         [
@@ -30,30 +33,30 @@ internal static class RestoreCheck
     }
 
     /// <summary>Completes the current segment, and waits until no running node has announced work for the archive.</summary>
-    private static async Task DrainAsync(ProductionProfile profile, HarnessNode primary)
+    private async Task DrainAsync(HarnessNode primary)
     {
         await primary.SqlAsync<int>("SELECT 1 FROM pg_switch_wal()");
         string status = Path.Combine(primary.DataDirectory, "pg_wal", "archive_status");
         await Wait.UntilAsync($"{primary.Name} to archive its WAL",
-            () => !Directory.EnumerateFiles(status, "*.ready").Any(), profile.Deadline);
+            () => !Directory.EnumerateFiles(status, "*.ready").Any(), deadline);
         // The WAL of a lost primary is listed here before another member takes it over. Patroni has no such list.
         await Wait.UntilAsync("GET /archive to list no backlog", async () =>
             await primary.GetAsync("/archive") is { Status: not 0 } answer
             && (answer.Json?["unarchived"] as JsonArray ?? []).All(static files => (string?)files!["state"] != "backlog"),
-            profile.Deadline);
-        foreach (HarnessNode node in profile.Nodes.Where(static node => node.AgentRuns))
+            deadline);
+        foreach (HarnessNode node in cluster.DataNodes.Where(static node => node.AgentRuns))
         {
             await Wait.UntilAsync($"the problem archive.backlog of {node.Name} to end", async () =>
-                !await node.HasProblemAsync("archive.backlog") && profile.Archive.RunningCalls.Count == 0, profile.Deadline);
+                !await node.HasProblemAsync("archive.backlog") && archive.RunningCalls.Count == 0, deadline);
         }
     }
 
     /// <summary>Returns the contents after recovery, or null if recovery fails.</summary>
-    private static async Task<string?> RestoreAsync(ProductionProfile profile, string directory, string log)
+    private async Task<string?> RestoreAsync(string directory, string log)
     {
         string data = Path.Combine(directory, "data");
-        string[] prefix = profile.Archive.Configure("restored", data, directory, 5432);
-        await profile.Archive.RunAsync(prefix, "restore", $"--set={profile.Archive.Label}", $"--tablespace-map-all={directory}/tablespaces");
+        string[] prefix = archive.Configure("restored", data, directory, 5432);
+        await archive.RunAsync(prefix, "restore", $"--set={archive.Label}", $"--tablespace-map-all={directory}/tablespaces");
         // This server must neither stream nor archive.
         await File.WriteAllTextAsync(Path.Combine(data, "postgresql.auto.conf"), "");
         await File.WriteAllTextAsync(Path.Combine(data, "postgresql.conf"), $"""
@@ -65,7 +68,7 @@ internal static class RestoreCheck
             fsync = off
             """);
         using Process server = Product.StartProgramLogged(directory, log,
-            [.. prefix, Path.Combine(profile.Cluster.PostgresBinaries, "postgres"), "-D", data]);
+            [.. prefix, Path.Combine(cluster.PostgresBinaries, "postgres"), "-D", data]);
         try
         {
             await Wait.UntilAsync("the restored server to end its recovery", () => server.HasExited
