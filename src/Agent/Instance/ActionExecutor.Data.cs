@@ -37,9 +37,13 @@ public sealed partial class ActionExecutor
                 : [];
         if (await SharedLocations.FindAsync(context.State, restored, cancellation) is not { } shared) return null;
         // Separate storage would not help a re-clone that has another obstacle, such as a tablespace in the data directory.
-        return action is RemoveDataAction { ReplacedBy: { } leader }
-            ? await WhyNotReplacedByAsync(leader, false, context, cancellation) ?? shared
-            : shared;
+        return action switch
+        {
+            RemoveDataAction { ReplacedBy: { } leader } => await WhyNotReplacedByAsync(leader, false, context, cancellation),
+            CloneAction { OverData: not null } copy =>
+                await WhyNotReplacedByAsync(copy.Source, copy.BaseBackupOnly, context, cancellation),
+            _ => null,
+        } ?? shared;
     }
 
     /// <summary>The error of pg_basebackup would lead an operator to empty a location that has the primary's files.</summary>
