@@ -134,7 +134,8 @@ function showQuorum(seen) {
 // A failover needs a standby with every acknowledged commit, and may therefore survive fewer failures than the quorum.
 function failoverLimit({ sync, peers }, spare) {
   const copies = Object.values(peers).filter(peer => peer.voter !== false && peer.kind !== 'witness').length;
-  const failures = sync?.leader ? sync.standbys.length - sync.quorum : copies - 1;
+  const standbys = sync.sync_standby?.split(',').length ?? 0;
+  const failures = sync.leader ? standbys - sync.quorum : copies - 1;
   const remedy = spare >= copies ? 'add a node with PostgreSQL' : `set synchronous_node_count to ${spare}`;
   return spare > 1 && failures < spare && el('p', null,
     `A failover survives ${failures} ${failures === 1 ? 'failure' : 'failures'}. To tolerate ${spare}, ${remedy}.`);
