@@ -114,11 +114,11 @@ public sealed class LostNewPrimaryTests
             cluster.Renew(0);
             NodeObservation world = cluster.View(new(winner)).Observed;
             world = world with { Postgres = world.Postgres with { SegmentBytes = 1 << 24 } };
-            return TimelineRules.Promotion(world, cluster.Lease.Epoch, new(new(1), new(1000))).ArchivedPartial;
+            return TimelineRules.Promotion(world, cluster.Lease.Epoch, new(new(1), new(0x3000100))).ArchivedPartial;
         }
 
         Assert.Null(PartialOfWinner("b"));
-        Assert.Equal("000000010000000000000000", PartialOfWinner("c"));
+        Assert.Equal("000000010000000000000003", PartialOfWinner("c"));
     }
 
     private static TestCluster Vacated(int standbys, int quorum)
