@@ -48,7 +48,10 @@ public sealed class HostLossTests
     private async Task RunTrialsAsync(ProductionCluster production)
     {
         var random = new Random((int)Settings.Number("CHAOS_SEED", 1));
-        Work[] round = Settings.Chosen(Enum.GetValues<Work>(), static work => work.ToString());
+        // With three voters, the machine that is renewed is already the one host that may be lost.
+        Work[] possible = [.. Enum.GetValues<Work>()
+            .Where(work => production.Cluster.Nodes.Count > 3 || work is not (Work.Replacement or Work.RemovalAndJoin))];
+        Work[] round = Settings.Chosen(possible, static work => work.ToString());
         List<string> failures = [];
         for (int i = 0; i < Settings.Number("CHAOS_TRIALS", 0); i++)
         {

@@ -17,6 +17,8 @@ internal enum Work
     RestartAgent,
     InterruptPrimary,
     InterruptStandby,
+    Replacement,
+    RemovalAndJoin,
 }
 
 /// <summary>One planned work, during which a seeded host is lost at a seeded time. All other hosts return.</summary>
@@ -70,6 +72,7 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
     private int DurationMs(Work work) => work switch
     {
         Work.Switchover or Work.RestartPrimary or Work.RestartAgent => 1_500,
+        Work.Replacement or Work.RemovalAndJoin => 15_000,
         Work.RollingRestart or Work.RollingReboot => 3_000 * cluster.Nodes.Count,
         _ => 7_000,
     };
@@ -84,6 +87,8 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
         Work.ShutDownAll => ShutDownAllAsync(),
         Work.StopAndStartCluster => StopAndStartClusterAsync(),
         Work.RestartAgent => Send(production.CommandAsync(standby, "restart-agent", primary.Name, "--force")),
+        Work.Replacement => Renew(static renewal => renewal.ReplaceAsync()),
+        Work.RemovalAndJoin => Renew(static renewal => renewal.RemoveAndJoinAsync()),
         _ => InterruptAsync(work == Work.InterruptPrimary ? primary : standby),
     };
 
@@ -97,6 +102,12 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
     {
         if (node != primary) excused.Add(node.Name);
         return Send(Rest.SendAsync(HttpMethod.Post, node.ApiUrl + "/restart", new JsonObject(), seconds: 30));
+    }
+
+    private Task Renew(Func<MachineRenewal, Task> procedure)
+    {
+        excused.Add(standby.Name);
+        return Send(procedure(new(production, standby)));
     }
 
     private Task RestartInTurn()

@@ -13,7 +13,7 @@ internal sealed class ProductionCluster
     /// <summary>Only tests/chaos/run keeps the production timings, which a busy machine cannot meet.</summary>
     private static readonly bool IsStrict = Settings.Has("CHAOS_STRICT");
 
-    private readonly HashSet<ChaosNode> lost = [];
+    private readonly HashSet<ChaosNode> lost = [], keptStopped = [];
     private readonly EventHistory events = new();
     private readonly BackupArchive archive;
     private NewClient client = null!;
@@ -71,11 +71,23 @@ internal sealed class ProductionCluster
         }
     }
 
-    /// <summary>Starts the service, unless the host is lost.</summary>
+    /// <summary>Starts the service, unless the host is lost or the service is kept stopped.</summary>
     public void Start(ChaosNode node)
     {
         lock (lost)
-            if (!lost.Contains(node)) node.Start();
+            if (!lost.Contains(node) && !keptStopped.Contains(node)) node.Start();
+    }
+
+    /// <summary>Disables the service until <see cref="Release"/>.</summary>
+    public void KeepStopped(ChaosNode node)
+    {
+        lock (lost) keptStopped.Add(node);
+    }
+
+    public void Release(ChaosNode node)
+    {
+        lock (lost) keptStopped.Remove(node);
+        Start(node);
     }
 
     public static Task StopAsync(ChaosNode node)
@@ -92,7 +104,7 @@ internal sealed class ProductionCluster
         lock (lost) lost.Clear();
         await Wait.UntilAsync("a healthy cluster without an operation", async () =>
         {
-            Cluster.StartAll();
+            Array.ForEach(Present, Start);
             return await Cluster.IsWholeAsync() && await Cluster.HasSyncStandbysAsync(Cluster.DataNodes.Count - 1)
                 && await Cluster.FindPrimaryAsync() is { } primary
                 && (await primary.GetAsync("/cluster")).Json is { } json && json["raft"]?["operation"] is null;
