@@ -81,10 +81,11 @@ public static class LocalWal
         if (history is not { Ancestors: [.., var fork] }) return true;
         string directory = Path.Combine(dataDir, "pg_wal");
         using var reader = new WalReader(directory, history.Timeline, control.WalSegmentSizeBytes, cancellation);
-        return Directory.EnumerateFiles(directory, $"{history.Timeline.Value:X8}*").Select(Path.GetFileName)
-            .Where(static name => name!.Length == 24 && name.All(char.IsAsciiHexDigitUpper))
-            .Select(name => new Lsn((Convert.ToUInt64(name![8..16], 16) << 32)
-                + (Convert.ToUInt64(name[16..], 16) * (ulong)control.WalSegmentSizeBytes)))
+        int segmentBytes = control.WalSegmentSizeBytes;
+        return Directory.EnumerateFiles(directory, $"{history.Timeline.Value:X8}*")
+            .Select(file => SegmentRange.Parse(Path.GetFileName(file), segmentBytes)?.First ?? 0)
+            .Where(static segment => segment > 0)
+            .Select(segment => new Lsn((ulong)(segment * segmentBytes)))
             .Any(start => reader.Read(Lsn.Max(start, fork.SwitchPoint)).Any());
     }
 
