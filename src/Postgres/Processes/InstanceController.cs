@@ -33,6 +33,7 @@ public sealed partial class InstanceController : IDisposable
     private volatile Postmaster? fenced;
     private volatile VerifiedStopped? lastProof;
     private Task trimming = Task.CompletedTask;
+    private DetachedLog? detachedLog;
     private long launches;
 
     /// <summary>Makes a controller; touches nothing.</summary>
@@ -189,7 +190,12 @@ public sealed partial class InstanceController : IDisposable
     /// </summary>
     public void TrimLog()
     {
-        if (trimming.IsCompleted) trimming = Task.Run(() => OutputFile.Trim(LogFile, keepsWeek: true));
+        if (!trimming.IsCompleted) return;
+        trimming = Task.Run(() =>
+        {
+            if (Current is { } running) (detachedLog ??= new(LogFile)).Follow(running.Pid);
+            OutputFile.Trim(LogFile, keepsWeek: true);
+        });
     }
 
     /// <summary>
