@@ -72,4 +72,7 @@ public sealed record NodeAddresses(
     [Doc("Whether the node is still registered, although force-new-cluster left it out of the Raft group.")] bool LeftBehind = false);
 
 /// <summary><c>GET /config/overrides</c>.</summary>
-public sealed record OverridesResponse(IReadOnlyList<LocalOverride> Overrides);
+public sealed record OverridesResponse(
+    IReadOnlyList<LocalOverride> Overrides,
+    [Doc("shared_preload_libraries from auto_tune or the base file, which a configured value replaces.")]
+    string? BaseLibraries = null);

@@ -8,6 +8,7 @@ using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Api.Operations;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
@@ -39,7 +40,9 @@ internal static class ConfigEndpoints
     public static Task History(HttpContext context, ApiContext api) => Reply.Json(context, ConfigHistoryDocument.Build(api.View.State));
 
     public static Task Overrides(HttpContext context, ApiContext api) =>
-        Reply.Json(context, new OverridesResponse(api.Node is ILocalNode { Configuration.Postgresql: { } local } ? [.. LocalOverride.Of(local)] : []));
+        Reply.Json(context, new OverridesResponse(
+            api.Node is ILocalNode { Configuration.Postgresql: { } local } ? [.. LocalOverride.Of(local)] : [],
+            api.Node is ILocalNode { Postgres: { } settings } ? ServerLayers.BaseLibraries(settings) : null));
 
     public static Task Schema(HttpContext context, ApiContext api) => Reply.Json(context, 200, SchemaBytes);
 

@@ -13,8 +13,11 @@ public readonly record struct OwnCertificate((string Certificate, string Key)? F
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static OwnCertificate Read(PostgresSettings settings)
     {
-        var values = SourcesOf(settings).Select(static file => UserFileTrial.ValuesIn(UserFileTrial.Read(file))).ToArray();
-        var (altered, configured, own) = (values[0], values[1].SetItems(values[0]), values[2].SetItems(values[0]));
+        UserFileReading user = UserFileReading.Read(settings);
+        IReadOnlyDictionary<string, string> With(IEnumerable<KeyValuePair<string, string>> agents) =>
+            ServerLayers.Plain(ServerLayers.Lasting(ServerParameters.None, user, agents));
+        IReadOnlyDictionary<string, string> altered = user.AlterSystem, own = With([]);
+        IReadOnlyDictionary<string, string> configured = With(UserFileReading.ValuesOf(new UserFiles(settings).Configuration));
         string certificate = own.GetValueOrDefault("ssl_cert_file", "server.crt"), key = own.GetValueOrDefault("ssl_key_file", "server.key");
         bool isChosen = (IsOn(own) == true || altered.ContainsKey("ssl_cert_file")) && !ServerCertificate.IsManaged(certificate)
             && File.Exists(Path.Combine(settings.DataDir, certificate)) && File.Exists(Path.Combine(settings.DataDir, key));

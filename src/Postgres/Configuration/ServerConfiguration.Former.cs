@@ -51,10 +51,14 @@ public sealed partial class ServerConfiguration
         await KeepRulesAsync(commands, limit, cancellation);
     }
 
-    /// <summary>What PostgreSQL has of its files: people's own, over which the agent's win, and ALTER SYSTEM, which wins over both.</summary>
-    private ImmutableSortedDictionary<string, string> InForce(PostgresSettings written) =>
-        ServerParameters.Of(ValuesOf(own).Where(static pair => pair.Key.ToLowerInvariant() is not ("hba_file" or "ident_file")))
-            .SetItems(written.Parameters).SetItems(ValuesOf(automatic));
+    /// <summary>What PostgreSQL gets from its files.</summary>
+    private ImmutableSortedDictionary<string, string> InForce(PostgresSettings written) => ServerLayers.Plain(Layered(written));
+
+    private SortedDictionary<string, LayeredValue> Layered(PostgresSettings written) => ServerLayers.Lasting(
+        MachineTuning.In(DurableFile.TryRead(ConfigurationFile) ?? ""),
+        new(files.Own, ServerParameters.Of(ValuesOf(own)).RemoveRange(["hba_file", "ident_file"]),
+            ServerParameters.Of(ValuesOf(automatic))),
+        written.Parameters);
 
     // The command line wins over all of them.
     private static IEnumerable<KeyValuePair<string, string>> ValuesOf(UserFileVerdict? file) =>
@@ -102,11 +106,12 @@ public sealed partial class ServerConfiguration
     }
 
     /// <summary>The file of people's own by which a parameter has its value; null when it is configured, or a default.</summary>
-    private string? WhereIs(string name, PostgresSettings written)
+    private string? WhereIs(string name, PostgresSettings written) => Layered(written).GetValueOrDefault(name)?.Layer switch
     {
-        bool Sets(UserFileVerdict? file) => ValuesOf(file).Any(pair => pair.Key.Equals(name, StringComparison.OrdinalIgnoreCase));
-        return Sets(automatic) ? AutomaticFile : !written.Parameters.ContainsKey(name) && Sets(own) ? files.Own : null;
-    }
+        ServerLayer.AlterSystem => AutomaticFile,
+        ServerLayer.OwnFile => files.Own,
+        _ => null,
+    };
 
     /// <summary>
     /// The next files have everything as configured: whatever kept PostgreSQL from starting may have been mended. Returns whether people's own files are as

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace Patroni.Raft.Postgres.Configuration;
 
 /// <summary>The places from which PostgreSQL takes a setting. A later one wins.</summary>
@@ -27,28 +29,48 @@ public static class ServerLayers
     public static IReadOnlyDictionary<string, LayeredValue> Resolve(PostgresSettings settings, ServerFiles files)
     {
         PostgresSettings inRole = settings.In(files.IsStandby);
-        IEnumerable<string> ofInitdb = MachineTuning.OverInitdb(files.Tuned, files.User.Own).Select(static value => value.Key);
-        UserFileReading user = files.User with { Own = files.User.Own.RemoveRange(ofInitdb) };
         return Merge(
         [
-            new(ServerLayer.Tuning, files.Tuned),
-            .. Around(user, new PostgresqlConf(inRole).Values(files.MajorVersion, files.SegmentBytes)),
+            .. Around(files.Tuned, files.User, new PostgresqlConf(inRole).Values(files.MajorVersion, files.SegmentBytes)),
             new(ServerLayer.Runtime, files.Runtime),
             new(ServerLayer.CommandLine, EnforcedParameters.Configured(inRole, files.MajorVersion)),
         ], static name => !PostgresqlConf.IsRecoveryOfAgent(name));
     }
 
+    /// <summary>The value of <c>shared_preload_libraries</c>, if it comes from a layer below the configuration. Reads the files.</summary>
+    public static string? BaseLibraries(PostgresSettings settings) =>
+        ServerFiles.Read(settings) is { } files && Resolve(settings, files).GetValueOrDefault("shared_preload_libraries")
+            is { Layer: < ServerLayer.Configured, Value.Length: > 0 } found ? found.Value : null;
+
+    /// <summary>The values of the lasting layers, without those that the agent decides at each start or while it runs. Pure.</summary>
+    /// <param name="tuned">The values of <see cref="MachineTuning"/>.</param>
+    /// <param name="user">The operator's files.</param>
+    /// <param name="configured">The values that the agent writes or would write.</param>
+    internal static SortedDictionary<string, LayeredValue> Lasting(
+        IReadOnlyDictionary<string, string> tuned, UserFileReading user, IEnumerable<KeyValuePair<string, string>> configured) =>
+        Merge(Around(tuned, user, configured), static _ => true);
+
+    /// <summary>The values without their layers.</summary>
+    internal static ImmutableSortedDictionary<string, string> Plain(IEnumerable<KeyValuePair<string, LayeredValue>> values) =>
+        ServerParameters.Of(values.Select(static one => KeyValuePair.Create(one.Key, one.Value.Value)));
+
     /// <summary>The lasting value of one parameter, or null for the default. Reads the operator's files.</summary>
     /// <param name="settings">The instance.</param>
     /// <param name="name">A parameter that is neither on the command line nor tuned.</param>
     /// <param name="configured">The value that the agent writes or would write, or null.</param>
-    internal static string? ValueOf(PostgresSettings settings, string name, string? configured) => Merge(
-        Around(UserFileReading.Read(settings), configured is null ? [] : [new(name, configured)]),
-        other => other.Equals(name, StringComparison.OrdinalIgnoreCase)).GetValueOrDefault(name)?.Value;
+    internal static LayeredValue? Find(PostgresSettings settings, string name, string? configured) =>
+        Lasting(ServerParameters.None, UserFileReading.Read(settings), configured is null ? [] : [new(name, configured)])
+            .GetValueOrDefault(name);
 
-    private static Layer[] Around(UserFileReading user, IEnumerable<KeyValuePair<string, string>> configured) =>
+    /// <inheritdoc cref="Find"/>
+    internal static string? ValueOf(PostgresSettings settings, string name, string? configured) =>
+        Find(settings, name, configured)?.Value;
+
+    private static Layer[] Around(
+        IReadOnlyDictionary<string, string> tuned, UserFileReading user, IEnumerable<KeyValuePair<string, string>> configured) =>
     [
-        new(ServerLayer.OwnFile, user.Own),
+        new(ServerLayer.Tuning, tuned),
+        new(ServerLayer.OwnFile, user.Own.RemoveRange(MachineTuning.OverInitdb(tuned, user.Own).Select(static value => value.Key))),
         new(ServerLayer.Configured, configured),
         new(ServerLayer.AlterSystem, user.AlterSystem),
     ];

@@ -68,8 +68,8 @@ public static class StartTrial
 
     private static IEnumerable<KeyValuePair<string, string>> Tried(PostgresSettings settings, ImmutableSortedDictionary<string, string> parameters)
     {
-        ImmutableSortedDictionary<string, string> all = UserFileTrial.ValuesIn(UserFileTrial.Read(new UserFiles(settings).Present))
-            .SetItems(UserFileTrial.ValuesIn(UserFileTrial.Read(Path.Combine(settings.DataDir, "postgresql.auto.conf")))).SetItems(parameters);
+        ImmutableSortedDictionary<string, string> all =
+            ServerLayers.Plain(ServerLayers.Lasting(ServerParameters.None, UserFileReading.Read(settings), parameters));
         // A command of people's own is not run for a trial: then the key can be read by nobody else.
         bool hasTls = !all.ContainsKey("ssl_passphrase_command") && ParameterValue.ParseBool(all.GetValueOrDefault("ssl", "off")) == true;
         if (!hasTls) return all.Where(static one => IsTried(one.Key) && !one.Key.StartsWith("ssl", StringComparison.OrdinalIgnoreCase));

@@ -23,6 +23,8 @@ public sealed class EffectiveSettingsTests
             ("shared_buffers", "agent (auto_tune)"), ("shared_preload_libraries", "agent (auto_tune)"),
             ("archive_command", "agent (backup setup)"), ("restore_command", "agent (backup setup)"));
 
+        await ShowsTunedValuesAsync(cluster, standby);
+
         await SetAsync([.. Values("parameters", "dynamic")]);
         await AgreeAsync(nodes, ("archive_command", "dynamic"), ("restore_command", "dynamic"));
 
@@ -98,5 +100,23 @@ public sealed class EffectiveSettingsTests
             || listed.Any(rule => rule.Source.StartsWith("file", StringComparison.Ordinal)))
             differences.Add($"the rules are listed as {string.Join(';', listed)}, but PostgreSQL has {rules}");
         return differences;
+    }
+
+    /// <summary>The diff of a change and the blame for a failed start both begin with the values of auto_tune.</summary>
+    private static async Task ShowsTunedValuesAsync(SetupCluster cluster, SetupNode node)
+    {
+        string[] edit = ["edit-config", "--force", "-c", node.File, "-p"];
+        Printed diff = await cluster.MustAsync([.. edit, "shared_preload_libraries=auto_explain"]);
+        Assert.Matches("(?m)^- +shared_preload_libraries: pg_stat_statements$", diff.Output);
+        await cluster.MustAsync([.. edit, "shared_preload_libraries="]);
+
+        await node.SqlAsync("ALTER SYSTEM SET huge_pages = on");
+        await cluster.RefusedAsync("huge_pages", ["restart", "main", node.Name, "--force", "-c", node.File]);
+        await Wait.UntilAsync("the problem", async () => (await StatusAsync()).Contains("did not start with huge_pages"));
+        Assert.DoesNotContain("shared_buffers = ", await StatusAsync());
+        await node.SqlAsync("ALTER SYSTEM RESET huge_pages");
+        await Wait.UntilAsync("the end of the problem", async () => !(await StatusAsync()).Contains("did not start"));
+
+        async Task<string> StatusAsync() => (await node.GetAsync("/patroni")).Body;
     }
 }
