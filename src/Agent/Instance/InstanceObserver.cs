@@ -307,6 +307,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             {
                 LowLimits = status.ReplayPaused ? await ReadLowLimitsAsync(status, cancellation) : "",
                 AppliesLate = status.AppliesLate,
+                ReplaysBeforeStreaming = status.ReplaysBeforeStreaming,
                 RecoveryTarget = status.RecoveryTarget,
                 Refused = Refused(status),
                 NextRecordEnd = Refused(status) is { } received ? directory.Wal?.EndOfNextRecord(status.ReplayLsn!.Value, received) : null,

@@ -3,6 +3,7 @@ using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.Postgres.Rehearsals;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -110,7 +111,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
     {
         if (BootClock.NowMs - loggedInMs < LoginIntervalMs) return false;
         // A slow login must not hold up the probes.
-        login ??= BackgroundJobs.OffloadAsync(() => PortKnock.IsLoginBrokenAsync(instance.Settings, ending));
+        login ??= BackgroundJobs.OffloadAsync(() => ServerRehearsal.IsLoginBrokenAsync(instance.Settings, ending));
         if (await Task.WhenAny(login, Task.Delay(Silence)) != login) return wasLoginBroken;
         (wasLoginBroken, login) = (login is { IsCompletedSuccessfully: true, Result: true }, null);
         if (wasLoginBroken) return true;

@@ -10,6 +10,9 @@ namespace Patroni.Raft.Agent.Rehearsals;
 /// <summary>Runs <c>doctor</c>'s checks of the server, and gives a code to each finding that endangers a failover or a restore.</summary>
 internal static class ChecklistRehearsal
 {
+    private static readonly (string Name, string Code)[] Durability =
+        [("fsync", ProblemCodes.Durability), ("full_page_writes", ProblemCodes.FullPageWrites)];
+
     public static IEnumerable<RehearsalFailure?> Run(PostgresSettings settings, ServerInventory server)
     {
         var installed = new Installation(Path.GetDirectoryName(settings.Binary("postgres")) ?? "", server.Version / 10_000, 0);
@@ -24,12 +27,15 @@ internal static class ChecklistRehearsal
                 // The C library remembers a missing locale for the life of a process.
                 ("locales", Finding.Failed) =>
                     new(ProblemCodes.Installation, $"logins would fail on this member; {finding.Message}. Then restart the agent"),
-                ("durability", Finding.Failed) => new(ProblemCodes.Durability,
-                    $"{finding.Message}. 'patroni-raft show-config --effective' shows where they are set"),
                 ("checksums", _) when server.DamagedDatabases is [_, ..] => new(ProblemCodes.DamagedPages,
                     $"{finding.Message}. If the pages are repaired already, run SELECT pg_stat_reset() in that database"),
                 _ => null,
             };
+        }
+        foreach ((string name, string code) in Durability.Where(one => server.Settings[one.Name] == "off"))
+        {
+            yield return new(code, $"{name} is off, so a crash can corrupt the data; turn it on where "
+                + "'patroni-raft show-config --effective' shows it");
         }
         if (settings.UsePgRewind && server.Settings["data_checksums"] == "off" && server.Settings["wal_log_hints"] == "off")
             yield return new(ProblemCodes.RewindUnusable, $"pg_rewind would fail on this member, because {RewindTrial.NoHints}");

@@ -2,10 +2,12 @@ using System.Collections.Immutable;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Poolers;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Rehearsals;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
@@ -58,6 +60,7 @@ internal sealed class RehearsalMonitor(
     private Postmaster? postmaster;
     private DateTimeOffset answeredStart;
     private bool wasRestartInVain;
+    private long? needsRestartSinceMs;
     private string? repositoryName;
 
     private bool LoginsFail => server.Known.Confirmed.Any(IsBrokenLogin);
@@ -72,7 +75,7 @@ internal sealed class RehearsalMonitor(
     {
         PostgresSettings settings = instance.Settings;
         TrackRestarts(seen);
-        bool isBroken = seen.Server is ServerRefusing refusing && ServerRehearsal.IsBreakage(refusing.SqlState);
+        bool isBroken = seen.Server is ServerRefusing refusing && LoginErrors.IsBreakage(refusing.SqlState);
         if (!isBusy && (seen.Status is not null || isBroken))
         {
             // The cause of a broken primary may have hit its standbys too, and that must be known before one is promoted.
@@ -99,8 +102,11 @@ internal sealed class RehearsalMonitor(
             .. server.Results, .. logins.Results, .. LookAtRepository(settings, state, mayStart), .. files.Results,
             .. locations.Results, .. units.Results, .. proxies.Results,
         ];
-        return results.IsEmpty ? RehearsalObservation.None
-            : RehearsalObservation.Of(results) with { NeedsRestart = LoginsFail && !wasRestartInVain, UpstreamAccepts = upstreamAccepts };
+        bool needsRestart = !wasRestartInVain && server.Known.Confirmed.Any(static failure => failure.RestartHelps);
+        needsRestartSinceMs = needsRestart ? needsRestartSinceMs ?? BootClock.NowMs : null;
+        if (results.IsEmpty) return RehearsalObservation.None;
+        return RehearsalObservation.Of(results)
+            with { NeedsRestartSinceMs = needsRestartSinceMs, UpstreamAccepts = upstreamAccepts };
 
         void Continue(RehearsalJob job, Func<CancellationToken, Task<IEnumerable<RehearsalFailure?>>> round)
         {
@@ -162,23 +168,26 @@ internal sealed class RehearsalMonitor(
     {
         bool leads = state.Leader == settings.Name;
         bool isSynchronous = !state.IsStandbyCluster && state.Settings.SynchronousMode != SynchronousMode.Off;
-        var login = new ServerRehearsal(settings, leads && isSynchronous);
+        var login = new ServerRehearsal(settings, leads && !state.IsStandbyCluster, isSynchronous);
         List<RehearsalFailure?> found = [.. await login.RunAsync(cancellation)];
         upstreamAccepts = !leads && found.Any(IsBrokenLogin)
             && (upstream ?? state.Leader) is { } source && state.Members.TryGetValue(source, out Member? member)
             && await LoginRehearsal.AcceptsReplicationAsync(AddressOf(member), settings, cancellation);
 
-        await RepairOwnFilesAsync(settings, cancellation);
+        // In a pause, the files are the operator's.
+        if (!state.Settings.Pause) await RepairOwnFilesAsync(settings, cancellation);
+        found.AddRange(EditRehearsal.Run(settings, login.Facts));
         found.AddRange(await start.RunAsync(settings, login.Facts, cancellation));
         if (!state.IsNonVoter(settings.Name))
         {
             found.AddRange(OverrideRehearsal.Run(settings, isSynchronous));
             if (login.Facts is not null && !state.IsStandbyCluster) found.Add(OverrideRehearsal.OfArchiveMode(settings, login.Facts));
+            if (RehearsalRules.MustAcceptWrites(state, settings.Name)) found.Add(OverrideRehearsal.OfReadOnly(settings));
         }
         digests = login.Facts is not null && state.FeatureLevel >= RehearsalRules.Level ? FailoverDigest.Of(settings, login.Facts) : null;
         if (login.Facts is { } facts)
             found.AddRange(ChecklistRehearsal.Run(settings, facts.ToInventory(await extensions.ContinueAsync(settings, facts, cancellation))));
-        found.Add(extensions.BrokenDatabase);
+        found.AddRange(extensions.BrokenDatabase);
         return found;
     }
 

@@ -51,7 +51,10 @@ public sealed record MemberDetails(
 }
 
 /// <summary>A current problem of a member.</summary>
-public sealed record ProblemInfo([Doc("Stable between versions.")] string Code, string Message);
+public sealed record ProblemInfo(
+    [Doc("Stable between versions.")] string Code,
+    string Message,
+    [Doc("The code of the problem that causes this one. Displays show only the cause.")] string? HiddenBy = null);
 
 /// <summary>Node maintenance or a manual fence.</summary>
 public sealed record ModeInfo(string Since = "", string? Until = null, string? By = null, string? Reason = null);

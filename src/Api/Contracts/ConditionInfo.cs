@@ -11,7 +11,8 @@ public sealed record ConditionInfo(
     [Doc("member, setup or cluster.")] string Source,
     [Doc("The nodes that the condition is about. Empty for the whole cluster.")] IReadOnlyList<string> Members,
     string Message,
-    [Doc("The general advice for the problem. The message has the advice for this case.")] string NextStep)
+    [Doc("The general advice for the problem. The message has the advice for this case.")] string NextStep,
+    [Doc("The code of the condition that causes this one. Displays show only the cause.")] string? HiddenBy = null)
 {
     private const string Problem = "problem", NotChecked = "not_checked";
 
@@ -26,7 +27,8 @@ public sealed record ConditionInfo(
             condition.Source.ToString().ToLowerInvariant(),
             [.. condition.Members.Select(static member => member.Value)],
             condition.Message,
-            kind.PlainNextStep);
+            kind.PlainNextStep,
+            condition.HiddenBy);
     }
 
     /// <summary>The condition in the core's type.</summary>
@@ -35,5 +37,6 @@ public sealed record ConditionInfo(
         Code,
         Message,
         [.. Members.Select(static name => new NodeName(name))],
-        Status == NotChecked ? ConditionStatus.NotChecked : ConditionStatus.Problem);
+        Status == NotChecked ? ConditionStatus.NotChecked : ConditionStatus.Problem)
+    { HiddenBy = HiddenBy };
 }

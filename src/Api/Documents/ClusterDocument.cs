@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;
+using Patroni.Raft.StateMachine.Assessment;
 using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;

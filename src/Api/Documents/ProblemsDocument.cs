@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.StateMachine.Assessment;
 using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.State;
 
@@ -38,5 +39,6 @@ internal static class ProblemsDocument
 
     /// <summary>Null if there is no problem.</summary>
     public static IReadOnlyList<ProblemInfo>? Build(ProblemList problems) =>
-        Omitted.IfEmpty(problems.Items.Select(static problem => new ProblemInfo(problem.Code, problem.Message)));
+        Omitted.IfEmpty(problems.Items.Select(problem =>
+            new ProblemInfo(problem.Code, problem.Message, ConditionCatalog.CauseAmong(problems.Items, problem.Code))));
 }

@@ -26,6 +26,7 @@ internal sealed class RaftMetrics
     private readonly CollectorRegistry registry = Metrics.NewCustomRegistry();
     private readonly Histogram commitLatency;
     private readonly BackupMetrics backups;
+    private readonly ExpectationMetrics expectations;
     private readonly Gauge info;
     private readonly Gauge role;
     private readonly Gauge leader;
@@ -96,6 +97,7 @@ internal sealed class RaftMetrics
         operationFailed = make.CreateGauge("patroni_raft_operation_failed", "Value is 1 if the newest operation failed, 0 otherwise.");
         upgradeUnfinished = make.CreateGauge("patroni_raft_upgrade_unfinished", "Value is 1 while a major upgrade waits for 'upgrade finish', 0 otherwise.");
         fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if a manual fence keeps PostgreSQL stopped on this node, 0 otherwise.");
+        expectations = new(make);
         problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each current problem of this node. The label is the problem code.", labelNames: ["code"]);
         condition = make.CreateGauge("patroni_raft_condition",
             "Value is 1 for each condition of this node or of the whole cluster that is a problem or not checked.",
@@ -231,6 +233,7 @@ internal sealed class RaftMetrics
             Member? self = snapshot.State.Members.GetValueOrDefault(snapshot.Self);
             maintenance.Set(self?.Maintenance is null ? 0 : 1);
             fenced.Set(self?.Fence is null ? 0 : 1);
+            expectations.Set(snapshot);
             diskTrouble.Set(snapshot.Report.DiskTrouble.Length > 0 ? 1 : 0);
             SetVolumes(snapshot);
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);

@@ -3,7 +3,9 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Watching;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Checks;
 
@@ -21,6 +23,8 @@ internal static class ClusterChecks
         new("cluster_is_in_maintenance", "1 if the cluster is paused", "is_in_maintenance", "", "0", IsPausedAsync),
         new("cluster_has_scheduled_action",
             "Number of scheduled switchovers and restarts", "has_scheduled_actions", "", "0", HasScheduledAsync),
+        new("cluster_conditions",
+            "Highest severity among the problems: 1 for a warning, 2 for critical", "severity", "0", "1", ConditionsAsync),
         new("hot_standby_delay",
             "Replay lag in bytes of the slowest replica, or of --member", "replay_lag", "16MB", "256MB", DelayAsync)
             { IsSize = true, TakesMember = true },
@@ -85,6 +89,26 @@ internal static class ClusterChecks
                     : $"{member.Name} is {member.State}").ToList();
         return new(view.All.Length - ill.Count, ill.Count == 0 ? $"all {view.All.Length} members are healthy" : string.Join(", ", ill))
         { Further = [("members", view.All.Length)], Warning = $"{view.All.Length}:" };
+    }
+
+    /// <summary>A check without a result counts as a warning at most, because it proves no fault.</summary>
+    private static async Task<Finding> ConditionsAsync(CheckContext context)
+    {
+        var sight = await context.LookAsync();
+        if (sight.View.HasNoQuorum) return new((int)Severity.Critical, $"the Raft group has no quorum [{ProblemCodes.NoQuorum}]");
+        (Severity Severity, Condition Condition)[] found =
+        [
+            .. from condition in sight.View.Conditions
+               where condition.HiddenBy is null
+               let listed = ConditionCatalog.Of(condition.Code).Severity
+               let severity = condition.Status == ConditionStatus.Problem || listed < Severity.Critical ? listed : Severity.Warning
+               where severity > Severity.Info
+               orderby severity descending
+               select (severity, condition),
+        ];
+        if (found is not [var worst, ..]) return new(0, "there is no problem") { Further = [("problems", 0)] };
+        return new((int)worst.Severity, worst.Condition.Describe() + (found.Length > 1 ? $" (and {found.Length - 1} more)" : ""))
+        { Further = [("problems", found.Length)] };
     }
 
     private static async Task<Finding> IsPausedAsync(CheckContext context) => (await context.LookAsync()).View.IsPaused

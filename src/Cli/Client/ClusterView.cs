@@ -60,15 +60,26 @@ public sealed record ClusterView(string Scope, string SystemIdentifier, Immutabl
            select new Condition(ConditionSource.Setup, warning.Code, warning.Message, [.. members]),
     ];
 
-    /// <summary>One line for each condition.</summary>
-    public IEnumerable<string> ConditionLines => Conditions.Select(static condition => condition.Describe());
+    /// <summary>One line for each condition that is not the consequence of another.</summary>
+    public IEnumerable<string> ConditionLines => Causes.Select(static condition => condition.Describe());
 
     /// <summary>The conditions that a table of the members and their problems does not show.</summary>
-    public IEnumerable<Condition> OtherConditions => Conditions.Where(condition =>
-        !condition.IsMemberProblem || !Document.Members.Any(member => condition.Members.Contains(new(member.Name))));
+    public IEnumerable<Condition> OtherConditions => Causes.Where(condition =>
+        condition is { IsMemberProblem: false, Code: not ProblemCodes.Absent }
+        || !Document.Members.Any(member => condition.Members.Contains(new(member.Name))));
+
+    private IEnumerable<Condition> Causes => Conditions.Where(static condition => condition.HiddenBy is null);
 
     /// <summary>No automatic failover.</summary>
     public bool IsPaused => Document.Pause == true;
+
+    /// <summary>One line for each problem of a member that is not the consequence of another.</summary>
+    public static IEnumerable<string> ProblemLines(ClusterMember member)
+    {
+        ImmutableArray<MemberProblem> all = Problems(member);
+        return all.Where(problem => ConditionCatalog.CauseAmong(all, problem.Code) is null)
+            .Select(static problem => problem.Describe());
+    }
 
     /// <summary>A member's name.</summary>
     public static string Name(ClusterMember member) => member.Name;

@@ -77,9 +77,15 @@ internal static class ClusterChecklist
     public static IEnumerable<Finding> OfOtherConditions(ClusterView view) =>
         from condition in view.OtherConditions
         let isChecked = condition.Status == ConditionStatus.Problem
-        where condition.Source == ConditionSource.Member && (isChecked || condition.Code != ProblemCodes.Collation)
-        select new Finding(isChecked ? "health" : "rehearsals", Warning, condition.Text, condition.Members[0].Value)
+        where condition.Source == ConditionSource.Member ? isChecked || condition.Code != ProblemCodes.Collation
+            : condition.Source == ConditionSource.Cluster && !HasOwnCheck(condition.Code)
+        let node = condition.Members is [var member, ..] ? member.Value : null
+        select new Finding(isChecked ? "health" : "rehearsals", Warning, condition.Text, node)
         { Checked = isChecked ? null : false };
+
+    private static bool HasOwnCheck(string code) => BackupHealth.IsBackupCode(code) || code
+        is Takeover.NoCandidateCode or Takeover.NoEligibleMemberCode or ProblemCodes.SharedHost or ProblemCodes.SiteLoss
+        or ProblemCodes.SettingsDiffer or ProblemCodes.NotWaiting;
 
     /// <summary>The problems with which a confirmation does not prove that a failover keeps the commit.</summary>
     private static readonly string[] RisksToCommits =

@@ -193,7 +193,7 @@ public static class MemberTable
         string.Concat(view.All.SelectMany(static m => NoteLines(m).Select(line => $" {m.Name}: {line}\n")));
 
     private static IEnumerable<string> NoteLines(ClusterMember member) => Codes(member).Length > 0
-        ? ClusterView.Problems(member).Select(static problem => problem.Describe()).Concat(Orders(member))
+        ? ClusterView.ProblemLines(member).Concat(Orders(member))
         : Note(member) is { Length: > 0 } note ? [note] : [];
 
     private static string ServiceInfo(ClusterResponse cluster)

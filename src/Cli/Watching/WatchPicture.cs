@@ -191,7 +191,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
         if (member.State == "streaming" && takeover?.Reason is { Length: > 0 } unfit)
             yield return $"cannot take over: {unfit}";
         if (member.Raft?.Job is { Length: > 0 } job) yield return job;
-        foreach (var problem in ClusterView.Problems(member)) yield return problem.Describe();
+        foreach (string problem in ClusterView.ProblemLines(member)) yield return problem;
         if (member.PendingRestart == true) yield return "a parameter change requires a restart";
     }
 

@@ -20,6 +20,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
     private static readonly ConcurrentDictionary<string, Lock> PassFileGates = new(StringComparer.Ordinal);
 
     private readonly UserFiles files = new(settings);
+    private readonly GeneratedFiles generated = new(settings);
     private readonly PostgresqlConf conf = new(settings);
 
     /// <summary>How long a standby waits before it applies a commit.</summary>
@@ -203,7 +204,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
             new SynchronousNames(settings).MakeMissing();
             new ArchiveOverrides(settings).MakeMissing();
             if (conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).MakeMissing();
-            Note(ConfigurationFile, DurableFile.WriteIfChanged(ConfigurationFile, after, files.ModeOf(ConfigurationFile, mode)));
+            Note(ConfigurationFile, generated.Write(ConfigurationFile, after, files.ModeOf(ConfigurationFile, mode)));
             if (!conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).Remove();
             // Only now that nothing includes it any more.
             if (own?.Corrected is null && File.Exists(files.Corrected)) File.Delete(files.Corrected);
@@ -212,8 +213,10 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
                 && !rules.StartsWith(Header, StringComparison.Ordinal) && HbaLockout.AsksForOtherSecret(settings, rules);
             if (!keepsAccess && HbaProblem is null && !settings.PgHba.IsEmpty && !settings.Parameters.ContainsKey("hba_file"))
                 NoteLines(HbaFile, settings.PgHba);
+            else generated.Forget(HbaFile);
             if (IdentProblem is null && !settings.PgIdent.IsEmpty && !settings.Parameters.ContainsKey("ident_file"))
                 NoteLines(IdentFile, settings.PgIdent);
+            else generated.Forget(IdentFile);
             foreach (string needed in new[] { HbaFile, IdentFile }.Where(file => !File.Exists(file)))
                 Note(needed, files.Restore(needed, mode));
             // ALTER SYSTEM may have written it anew since it was tried.
@@ -229,7 +232,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
             }
 
             void NoteLines(string path, ImmutableArray<string> lines) =>
-                Note(path, DurableFile.WriteIfChanged(path, Header + string.Concat(lines.Select(static line => line + "\n")), files.ModeOf(path, mode)));
+                Note(path, generated.Write(path, Header + string.Concat(lines.Select(static line => line + "\n")), files.ModeOf(path, mode)));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

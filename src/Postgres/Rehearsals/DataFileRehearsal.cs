@@ -14,6 +14,7 @@ namespace Patroni.Raft.Postgres.Rehearsals;
 public static class DataFileRehearsal
 {
     private const int MostEntries = 1_000, MostPerDirectory = 200, MostQuestions = 10, Write = 2, Read = 4;
+    private const int Fifo = 0x1000;
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
     /// <summary>Returns the first obstacle, or null.</summary>
@@ -37,6 +38,11 @@ public static class DataFileRehearsal
                 {
                     return new(ProblemCodes.UnreadableData, $"user {Environment.UserName} cannot read {path}, so backups, clones "
                         + "and pg_rewind can fail; correct its owner and mode, or move it out of the data directory");
+                }
+                if (!isLink && entry is FileInfo && Libc.TypeAndSize(path) is { Type: Fifo })
+                {
+                    return new(ProblemCodes.UnreadableData, $"{path} is a named pipe, on which pg_rewind hangs when it reads "
+                        + "from this member; move it out of the data directory");
                 }
                 if (isLink || (entry is FileInfo && IsDenied(path, Write))) fixedPaths.Add(path);
                 else if (entry is DirectoryInfo) pending.Enqueue(path);

@@ -23,6 +23,22 @@ public static class OverrideRehearsal
         : new(ProblemCodes.Overridden, "archive_mode is set to off, so as the primary this member would not archive WAL into the "
             + "backup repository; turn it on where 'patroni-raft show-config --effective' shows it, and restart PostgreSQL");
 
+    /// <summary>Finds a read-only default in any layer of the settings that would be in effect on the primary.</summary>
+    public static RehearsalFailure? OfReadOnly(PostgresSettings settings)
+    {
+        const string Name = "default_transaction_read_only";
+        string? configured = settings.In(isReplica: false).Parameters.GetValueOrDefault(Name);
+        if (ServerLayers.Find(settings, Name, configured) is not { } found || ParameterValue.ParseBool(found.Value) != true)
+            return null;
+        string advice = found.Layer switch
+        {
+            ServerLayer.AlterSystem => $"on this member, run ALTER SYSTEM RESET {Name} and SELECT pg_reload_conf()",
+            ServerLayer.OwnFile => $"remove it from {new UserFiles(settings).Own}, and reload",
+            _ => "move it to postgresql.parameters_replica, and reload",
+        };
+        return new(ProblemCodes.ReadOnly, $"{Name} is on, so as the primary this member would reject writes; {advice}");
+    }
+
     private static string? HarmOf(string name, string value, PostgresSettings settings, bool isSynchronous) =>
         (name, ParameterValue.ParseBool(value)) switch
         {

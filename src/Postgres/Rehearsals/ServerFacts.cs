@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Inventory;
@@ -40,10 +41,15 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
         UNION SELECT 'receiver', setting || '/libpqwalreceiver.so' FROM pg_config
           WHERE name = 'PKGLIBDIR' AND pg_stat_file(setting || '/libpqwalreceiver.so', true) IS NULL
         UNION SELECT 'recovery', '' WHERE pg_is_in_recovery()
+        UNION SELECT 'loaded', ceil(extract(epoch FROM pg_conf_load_time()) * 1000)::bigint::text
         """;
 
     /// <summary>The rules of pg_hba.conf for network clients, without their options. Null if they cannot be read.</summary>
     public string? Rules { get; private init; }
+
+    /// <summary>When the postmaster last read its configuration files.</summary>
+    public DateTime LoadedUtc =>
+        DateTime.UnixEpoch.AddMilliseconds(long.Parse(Lists["loaded"].Single(), CultureInfo.InvariantCulture));
 
     /// <summary>The facts as the checks of <c>doctor</c> take them. The parts about authentication are empty.</summary>
     public ServerInventory ToInventory(IReadOnlyDictionary<string, string> extensions)

@@ -10,10 +10,12 @@ namespace Patroni.Raft.Postgres.Rehearsals;
 
 /// <summary>One new login to the local server, which reads what the other checks need. Writes nothing.</summary>
 /// <param name="settings">The instance.</param>
-/// <param name="isSynchronousPrimary">Whether the server is the primary of a cluster that promises to lose no commit.</param>
-public sealed class ServerRehearsal(PostgresSettings settings, bool isSynchronousPrimary)
+/// <param name="isPrimary">Whether the server is the primary.</param>
+/// <param name="isSynchronous">Whether the cluster promises to lose no commit.</param>
+public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, bool isSynchronous)
 {
     private const int NamedSubscriptions = 5;
+    private const string AllFail = "PostgreSQL runs, but all new logins fail";
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
     // The worker uses the subscription's value, whatever the server's synchronous_commit is. The default is off.
@@ -28,8 +30,24 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isSynchronou
     /// <summary>After the round: the server's answers, or null without them.</summary>
     public ServerFacts? Facts { get; private set; }
 
-    /// <summary>Whether a login ended in an internal error (class XX) or a system error (class 58), which every client gets.</summary>
-    public static bool IsBreakage(string sqlState) => sqlState is ['X', 'X', ..] or ['5', '8', ..];
+    /// <summary>
+    /// Whether a login at the local server fails with an internal error (class XX) or a system error (class 58), as it does for every
+    /// client when a shared catalog is damaged, or because of a library that every session loads. A timeout, a lack of
+    /// connections and a rejected password do not count.
+    /// </summary>
+    public static async Task<bool> IsLoginBrokenAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        try
+        {
+            await using LocalServer server = LocalServer.Of(settings, null);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            return await BrokenLibrary.FindAsync(server, connection, cancellation) is { AffectsAll: true };
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        {
+            return error is PostgresException refusal && LoginErrors.IsBreakage(refusal.SqlState);
+        }
+    }
 
     /// <summary>Runs the round, once.</summary>
     public async Task<ImmutableArray<RehearsalFailure>> RunAsync(CancellationToken cancellation)
@@ -41,14 +59,21 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isSynchronou
             await using LocalServer server = LocalServer.Of(settings, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             isLoggedIn = true;
-            if (isSynchronousPrimary) CheckSubscriptions(await InventoryReader.RowsAsync(connection, SubscriptionsSql, timeout.Token));
+            if (await BrokenLibrary.FindAsync(server, connection, timeout.Token) is { } library) Report(library);
+            if (isPrimary && isSynchronous) CheckSubscriptions(await InventoryReader.RowsAsync(connection, SubscriptionsSql, timeout.Token));
             Facts = await ServerFacts.ReadAsync(connection, timeout.Token);
+            if (!Facts.InRecovery) await CheckCapacityAsync(connection, timeout.Token);
         }
-        catch (PostgresException error) when (!isLoggedIn && IsBreakage(error.SqlState))
+        catch (PostgresException error) when (!isLoggedIn && LoginErrors.IsBreakage(error.SqlState))
         {
-            Fail(ProblemCodes.LoginsFail, $"PostgreSQL runs, but all new logins fail ({ErrorText.Of(error)}); if the agent does not "
-                + "restart it, run 'patroni-raft restart CLUSTER MEMBER', first on the primary. If files in /dev/shm were deleted, "
-                + "also set RemoveIPC=no in logind.conf");
+            bool restartHelps = LoginErrors.IsCuredByRestart(error);
+            string advice = restartHelps
+                ? "the agents restart such standbys one at a time. Otherwise run 'patroni-raft restart CLUSTER MEMBER', "
+                    + "first on the primary. If files in /dev/shm were deleted, also set RemoveIPC=no in logind.conf"
+                : "a restart would only end the open sessions. Correct the cause, or run 'patroni-raft reinit CLUSTER "
+                    + "MEMBER' for damaged files, after a switchover if this member is the leader";
+            failures.Add(new(ProblemCodes.LoginsFail, $"{AllFail} ({ErrorText.Of(error)}); {advice}")
+            { RestartHelps = restartHelps });
         }
         catch (NpgsqlException error) when (!isLoggedIn && LoginRehearsal.IsRejection(error))
         {
@@ -57,10 +82,32 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isSynchronou
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
+            // No limit of a role or a database applies to a superuser.
+            if (isPrimary && error is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections })
+                failures.Add(CapacityRehearsal.NoConnections);
             if (!isLoggedIn) failures.Add(LoginRehearsal.NotChecked(ProblemCodes.LoginsFail, "a new login to the local server", error));
             failures.Add(LoginRehearsal.NotChecked(ProblemCodes.StartFiles, "the settings and the files of the next start", error));
         }
         return [.. failures];
+    }
+
+    private async Task CheckCapacityAsync(NpgsqlConnection connection, CancellationToken cancellation)
+    {
+        if (await CapacityRehearsal.OfConnectionsAsync(connection, cancellation) is { } full) failures.Add(full);
+        if (await CapacityRehearsal.OfWraparoundAsync(connection, CapacityRehearsal.OldAge, cancellation) is { } old)
+            failures.Add(old);
+    }
+
+    private void Report(BrokenLibrary library)
+    {
+        string cause = $"because of a preloaded library ({ErrorText.Of(library.Error)})";
+        if (library.AffectsAll)
+        {
+            Fail(ProblemCodes.LoginsFail, $"{AllFail} {cause}; {library.Advice}");
+            return;
+        }
+        Fail(ProblemCodes.RefusesAgent, $"new logins of the role {settings.Superuser.Username} to the database "
+            + $"{settings.Database} fail {cause}. The agent logs in without it, but backups fail; {library.Advice}");
     }
 
     private void CheckSubscriptions(List<string[]> rows)

@@ -47,6 +47,8 @@ public static class StartFiles
                 + $"to user {user}. Create a directory again if it was empty, and otherwise re-clone this member";
             yield break;
         }
+        if (File.Exists(InData("recovery.conf")))
+            yield return $"{InData("recovery.conf")} exists, which PostgreSQL refuses from version 12 on; move the file away";
         if (IsUnreadable(InData("PG_VERSION"))) yield return Unreadable(InData("PG_VERSION"));
         foreach (string file in new[] { InData("global/pg_control"), Path.Combine(settings.StateDirectory, "postgresql.log") })
             if (File.Exists(file) && Libc.Access(file, ReadWrite) != 0) yield return $"user {user} cannot write {file}; correct the owner and the mode";

@@ -83,8 +83,11 @@ public sealed class StartRehearsal
         if (cause is not null) return WouldNotStart + cause;
         if (server is null) return null;
         if (StartFiles.OfParameters(settings, server.NextStart).FirstOrDefault() is { } path) return WouldNotStart + path;
-        if (MemoryCheck.WhyTooSmall(server.NextStart, DurableFile.TryRead("/proc/meminfo") ?? "", isRunning: true) is { } shortage)
+        string meminfo = DurableFile.TryRead("/proc/meminfo") ?? "";
+        if (MemoryCheck.WhyTooSmall(server.NextStart, meminfo, isRunning: true) is { } shortage)
             return $"{WouldNotStart}{shortage.Cause}; provide more, or set {shortage.Remedy}";
+        long limit = MachineSize.MemoryOf(static file => DurableFile.TryRead(file));
+        if (MemoryCheck.WhyOverLimit(server.NextStart, meminfo, limit) is { } excess) return excess;
         if (server.Lists["receiver"].FirstOrDefault() is { } receiver)
             return $"this member could not start streaming, because {receiver} is missing; install the PostgreSQL server package again";
         if (PreloadLibraries.Check(server.NextStart, settings.Binary("postgres"), server.Major) is [(var library, _), ..])

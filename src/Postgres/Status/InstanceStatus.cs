@@ -46,6 +46,8 @@ public sealed record InstanceStatus
     public bool RecoveryRetries { get; init; }
     /// <summary>Standby: whether it waits with every commit before it applies it (recovery_min_apply_delay).</summary>
     public bool AppliesLate { get; init; }
+    /// <summary>After a restart, a delayed standby starts its WAL receiver only when it has replayed its own WAL files.</summary>
+    public bool ReplaysBeforeStreaming => InRecovery && AppliesLate && ReceiveLsn is null;
     /// <summary>Standby: the name of the recovery target parameter that is in effect; empty if there is none.</summary>
     public string RecoveryTarget { get; init; } = "";
     /// <summary>

@@ -28,12 +28,21 @@ public sealed class LocalServer : IAsyncDisposable
     /// <summary>With the password: never for a log or another process.</summary>
     internal string ConnectionString => Describe(address(), user, database, ofSession());
 
-    /// <summary>The local instance as superuser, by socket or TCP as configured.</summary>
+    /// <summary>The error of the last login, if a repetition without preloaded libraries has succeeded.</summary>
+    internal PostgresException? LibraryError { get; private set; }
+
+    private bool SkipsBrokenLibraries { get; init; }
+
+    /// <summary>
+    /// The local instance as superuser, by socket or TCP as configured. A broken preloaded library does not lock the
+    /// agent out, because the agent could then promote no standby.
+    /// </summary>
     /// <param name="settings">Instance.</param>
     /// <param name="statementTimeout">statement_timeout of the sessions; null for none.</param>
     public static LocalServer Of(PostgresSettings settings, TimeSpan? statementTimeout) =>
-        At(() => RunningAddress(settings, settings.Superuser), settings.Superuser, settings.Database,
-            () => SessionOptions.OfSuperuser(settings.DataDir, statementTimeout));
+        new(() => RunningAddress(settings, settings.Superuser), settings.Superuser, settings.Database,
+            () => SessionOptions.OfSuperuser(settings.DataDir, statementTimeout))
+        { SkipsBrokenLibraries = true };
 
     /// <summary>The same for a login that others will have, too.</summary>
     /// <param name="settings">Instance.</param>
@@ -58,7 +67,7 @@ public sealed class LocalServer : IAsyncDisposable
     /// <param name="settings">Instance.</param>
     internal static LocalServer InPrivate(string directory, PostgresSettings settings) =>
         At(() => new(directory, settings.Port), settings.Superuser with { Password = null, SecondPassword = null }, settings.Database,
-            () => SessionOptions.OfSuperuser(settings.DataDir));
+            () => $"{SessionOptions.OfSuperuser(settings.DataDir)} {SessionOptions.NoLibraries}");
 
     /// <summary>Another server of the same version, as pg_rewind logs in there.</summary>
     /// <param name="address">Where.</param>
@@ -150,7 +159,24 @@ public sealed class LocalServer : IAsyncDisposable
 
     private async Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation) where T : IAsyncDisposable
     {
-        (PostgresAddress server, string session) = (address(), ofSession());
+        string session = ofSession();
+        LibraryError = null;
+        try
+        {
+            return await LoginAsync(session, attempt, cancellation);
+        }
+        catch (PostgresException error) when (SkipsBrokenLibraries && LoginErrors.MayComeFromLibrary(error))
+        {
+            T connection = await LoginAsync($"{session} {SessionOptions.NoLibraries}", attempt, cancellation);
+            LibraryError = error;
+            return connection;
+        }
+    }
+
+    private async Task<T> LoginAsync<T>(string session, LibpqLogin.Attempt<T> attempt, CancellationToken cancellation)
+        where T : IAsyncDisposable
+    {
+        PostgresAddress server = address();
         Task<T> login = PasswordChoice.LoginAsync(server, user,
             password => HostLookup.LoginAsync(Describe(server, user with { Password = password }, database, session), user.Options, attempt, cancellation));
         try

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Npgsql;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
@@ -72,24 +71,6 @@ public static class PortKnock
                 SocketError.TimedOut or SocketError.WouldBlock or SocketError.TryAgain => PortAnswer.Silent,
                 _ => PortAnswer.Answered,
             };
-        }
-    }
-
-    /// <summary>
-    /// Whether a login at the local server fails with an internal error (class XX) or a system error (class 58), as it does for every
-    /// client when a shared catalog is damaged. A timeout, a lack of connections and a rejected password do not count.
-    /// </summary>
-    public static async Task<bool> IsLoginBrokenAsync(PostgresSettings settings, CancellationToken cancellation)
-    {
-        try
-        {
-            await using LocalServer server = LocalServer.Of(settings, null);
-            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            return false;
-        }
-        catch (Exception error) when (InstanceCommands.IsExpected(error))
-        {
-            return error is PostgresException { SqlState: ['X', 'X', ..] or ['5', '8', ..] };
         }
     }
 

@@ -9,6 +9,9 @@ namespace Patroni.Raft.Postgres.Status;
 /// </summary>
 internal static class SessionOptions
 {
+    /// <summary>A superuser's session with these options loads no library, whatever its role and its database say.</summary>
+    internal const string NoLibraries = "-c session_preload_libraries= -c local_preload_libraries=";
+
     /// <summary>Options for a server of the version of a data directory; one that is not there yet says nothing of what came after version 13.</summary>
     internal static string Of(string dataDir, TimeSpan? statementTimeout = null) => Of(VersionOf(dataDir), statementTimeout);
 
@@ -37,7 +40,7 @@ internal static class SessionOptions
     /// <summary>Options for whoever runs pg_rewind, at a server of the same version.</summary>
     internal static string OfRewind(PostgresSettings settings, TimeSpan? statementTimeout = null) =>
         settings.RewindCredentials.Username == settings.Superuser.Username
-            ? OfSuperuser(settings.DataDir, statementTimeout)
+            ? $"{OfSuperuser(settings.DataDir, statementTimeout)} {NoLibraries}"
             : Of(settings.DataDir, statementTimeout);
 
     private static int VersionOf(string dataDir) =>

@@ -37,6 +37,9 @@ public sealed record Condition(
     ImmutableArray<NodeName> Members,
     ConditionStatus Status = ConditionStatus.Problem)
 {
+    /// <summary>The code of a condition that is the cause of this one, or null.</summary>
+    public string? HiddenBy { get; init; }
+
     /// <summary>Whether displays show the condition beside its member.</summary>
     public bool IsMemberProblem => Source == ConditionSource.Member && Status == ConditionStatus.Problem;
 

@@ -22,7 +22,7 @@ internal sealed class CandidateOrder(ClusterState state, NodeName? leader, bool 
         (static (_, one) => ((Lsn)one.EndOfWal).Value, static (best, other) => Why.BehindWinner.Of(Lsn.Lag(other.EndOfWal, best.EndOfWal))),
         (static (order, one) => order.LacksSlots(one) ? 0 : 1, static (_, _) => Why.FeedsNotReady.Of()),
         (static (order, one) => order.LacksCarrier(one) ? 0 : 1, static (_, _) => Why.NoCarrier.Of()),
-        (static (order, one) => -order.Handicap(one), static (_, _) => Why.LessReady.Of()),
+        (static (order, one) => -order.RankOf(one), static (_, _) => Why.LessReady.Of()),
         (static (order, one) => -order.ReplayClass(one), static (_, _) => Why.ReplayBehind.Of()),
         (static (order, one) => order.IsInLeadersSite(one) ? 1 : 0, static (_, _) => Why.OtherSite.Of()),
         (static (_, one) => one.FailoverPriority, static (best, other) => Why.PriorityBelowWinner.Of(other.FailoverPriority, best.FailoverPriority)),
@@ -48,7 +48,7 @@ internal sealed class CandidateOrder(ClusterState state, NodeName? leader, bool 
 
     private bool LacksCarrier(Stand one) => Has(FeatureLevels.CrossSiteLevel) && Fitness.LacksCarrier(state, one.Node);
 
-    private int Handicap(Stand one) => Has(RehearsalRules.Level) ? RehearsalRules.Handicap(state, one.Node) : 0;
+    private int RankOf(Stand one) => Has(RehearsalRules.Level) ? CandidateRank.Of(state, one.Node) : 0;
 
     private bool HasOtherCollations(Stand one) => Has(FeatureLevels.CollationLevel) && CollationRules.HasMismatch(state, one.Node);
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -13,17 +14,6 @@ public static class RehearsalRules
 {
     /// <summary>The feature level from which members report rejected logins, and an election considers the rehearsals.</summary>
     public const int Level = 9;
-
-    /// <summary>The problem codes of the rehearsals, most important first.</summary>
-    public static ImmutableArray<string> Codes { get; } =
-    [
-        ProblemCodes.SharedLocation,
-        ProblemCodes.LoginsFail, ProblemCodes.RefusesAgent, ProblemCodes.ReplicationLogin, ProblemCodes.StartFiles,
-        ProblemCodes.Repository, ProblemCodes.Subscription, ProblemCodes.RewindUnusable, ProblemCodes.InnerTablespace,
-        ProblemCodes.Overridden, ProblemCodes.DamagedPages, ProblemCodes.Installation, ProblemCodes.UnreadableData,
-        ProblemCodes.AgentFiles, ProblemCodes.OtherUnit, ProblemCodes.Certificate, ProblemCodes.Durability, ProblemCodes.AgentService,
-        ProblemCodes.ProxyOutdated, ProblemCodes.PoolerLogin,
-    ];
 
     /// <summary>The running servers that a member may have to follow. All are voters, so the logins grow linearly with the non-voters.</summary>
     /// <param name="state">The applied state.</param>
@@ -46,6 +36,12 @@ public static class RehearsalRules
         .GroupBy(static member => MemberTags.Of(member.Report).Digests ?? member.Name.Value)
         .Select(equal => equal.ElementAt(round % equal.Count()));
 
+    /// <summary>Whether a member is or may become the primary, and the cluster's configuration makes no choice about writes.</summary>
+    public static bool MustAcceptWrites(ClusterState state, NodeName self) => !state.IsStandbyCluster
+        && !state.Settings.Postgresql.Parameters.ContainsKey("default_transaction_read_only")
+        && state.Members.GetValueOrDefault(self) is { } own
+        && (state.Leader == self || MemberTags.Of(own.Report).FailoverPriority > 0);
+
     /// <summary>Whether a member reports that no new login to its PostgreSQL works.</summary>
     public static bool LoginsFail(MemberReport report) => Has(report, ProblemCodes.LoginsFail);
 
@@ -54,21 +50,14 @@ public static class RehearsalRules
         state.FeatureLevel < Level ? []
         : failures.Where(static one => one.Code == ProblemCodes.ReplicationLogin).Select(static one => one.Target).OfType<NodeName>();
 
-    /// <summary>One problem for each code.</summary>
+    /// <summary>One problem for each code, most important first.</summary>
     public static IEnumerable<MemberProblem> Problems(ImmutableArray<RehearsalFailure> failures) => failures.IsEmpty ? [] :
-        from code in Codes
+        from code in failures.Select(static failure => failure.Code).Distinct()
+        let kind = ConditionCatalog.Of(code)
+        orderby kind.Severity descending, kind.Rank.At(FeatureLevels.SupportedFeatureLevel) descending
         let same = failures.Where(failure => failure.Code == code).ToArray()
-        where same.Length > 0
         let others = string.Join(", ", same.Skip(1).Select(static failure => failure.Target).OfType<NodeName>())
         select new MemberProblem(code, others.Length == 0 ? same[0].Message : $"{same[0].Message}. The login also fails at {others}");
-
-    /// <summary>How much would be wrong if a member became the primary. A lower number is better, and 0 means nothing.</summary>
-    internal static int Handicap(ClusterState state, NodeName node) =>
-        state.Members.GetValueOrDefault(node) is not { } member ? 0
-        : LoginsFail(member.Report) ? 3
-        : state.Members.Values.Any(other => IsRejected(other, node)) || ProxyRules.IsMissing(state, member) ? 2
-        : Has(member.Report, ProblemCodes.Repository) ? 1
-        : 0;
 
     /// <summary>Why every commit would wait for ever after a switchover to a member, or null.</summary>
     internal static string? WhyCommitsWouldBlock(ClusterState state, Member candidate)
@@ -83,7 +72,8 @@ public static class RehearsalRules
             : null;
     }
 
-    private static bool IsRejected(Member member, NodeName by) =>
+    /// <summary>Whether a server rejects the replication login of a member.</summary>
+    internal static bool IsRejected(Member member, NodeName by) =>
         member.Presence == MemberPresence.Alive && MemberTags.Of(member.Report).IsRejectedBy(by);
 
     private static bool IsRunning(Member member) => member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };

@@ -4,13 +4,16 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.StateMachine.Members;
 
 /// <summary>Something that a member has tried, and that failed or had no result.</summary>
-/// <param name="Code">One of <see cref="RehearsalRules.Codes"/>.</param>
+/// <param name="Code">A code of the catalog of conditions.</param>
 /// <param name="Message">The cause and the next step.</param>
 /// <param name="Target">The member that rejected a login; null for a local check.</param>
 public sealed record RehearsalFailure(string Code, string Message, NodeName? Target = null)
 {
     /// <summary>False after a timeout or on a full server, which prove nothing.</summary>
     public bool IsDefinite { get; private init; } = true;
+
+    /// <summary>Whether the cause is in the server's memory, so that a restart removes it.</summary>
+    public bool RestartHelps { get; init; }
 
     /// <summary>A check that could not be made.</summary>
     public static RehearsalFailure NotChecked(string code, string message, NodeName? target = null) =>

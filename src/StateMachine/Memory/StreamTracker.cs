@@ -16,7 +16,8 @@ public sealed record StreamTracker(NodeName Upstream, Lsn Reached, long SinceMs)
     /// <summary>Takes note of an observation. Null while the replica gets WAL, or its upstream is not expected to send any.</summary>
     internal static StreamTracker? Observe(StreamTracker? before, NodeObservation world, ServerView server)
     {
-        if (server is not StandbyServer { IsStreaming: false, Upstream: { } upstream } standby || world.State.Leadership is not Led
+        if (server is not StandbyServer { IsStreaming: false, ReplaysBeforeStreaming: false, Upstream: { } upstream } standby
+            || world.State.Leadership is not Led
             || world.State.Members.GetValueOrDefault(upstream) is not { Presence: MemberPresence.Alive, Report.State: PostgresState.Running }) return null;
         return before is not null && before.Upstream == upstream && before.Reached == standby.ReachedLsn
             ? before

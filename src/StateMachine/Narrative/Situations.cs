@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Assessment;
 using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -40,7 +41,9 @@ public static class Situations
             reasons.Add($"the upgrade was rolled back, and only {undone.Reserve} and its clones have the data of PostgreSQL {undone.From}");
         else if (state is { Operation: null, Upgrade.IsFinished: false }) reasons.Add(state.Upgrade.NextStep);
         conditions ??= ClusterConditions.Of(state, new(unixNowMs));
-        reasons.AddRange(conditions.Value.Select(static condition => condition.Describe()));
+        // The reasons above name the absent members already.
+        reasons.AddRange(conditions.Value.Where(static one => one is { HiddenBy: null, Code: not ProblemCodes.Absent })
+            .Select(static condition => condition.Describe()));
         ImmutableArray<NextStep> steps = NextSteps.Of(state);
         reasons.AddRange(steps.Select(static step => step.Describe()));
         // A member that has declined may decline again, for a reason that consent does not remove.

@@ -1,5 +1,5 @@
 using Patroni.Raft.StateMachine.Archiving;
-using Patroni.Raft.StateMachine.Conditions;
+using Patroni.Raft.StateMachine.Assessment;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;

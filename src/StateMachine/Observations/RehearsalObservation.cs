@@ -16,8 +16,14 @@ public sealed record RehearsalObservation(ImmutableArray<RehearsalFailure> Failu
     /// </summary>
     public ImmutableArray<RehearsalFailure> NotChecked { get; init; } = [];
 
-    /// <summary>Whether all new logins fail, and no restart has been tried in vain since they last worked.</summary>
-    public bool NeedsRestart { get; init; }
+    /// <summary>
+    /// Since when all new logins have failed for a reason that a restart removes, on the clock of the node's decisions.
+    /// Null otherwise, and after a restart that did not help.
+    /// </summary>
+    public long? NeedsRestartSinceMs { get; init; }
+
+    /// <summary>Whether a restart would repair the logins.</summary>
+    public bool NeedsRestart => NeedsRestartSinceMs is not null;
 
     /// <summary>While all new logins fail: whether the upstream has accepted a new replication login.</summary>
     public bool UpstreamAccepts { get; init; }

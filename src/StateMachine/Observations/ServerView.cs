@@ -104,6 +104,9 @@ public sealed record StandbyServer(
     /// <summary>Whether it waits with every commit before it applies it (recovery_min_apply_delay).</summary>
     public bool AppliesLate { get; init; }
 
+    /// <summary>Whether the standby has restarted, and has delayed WAL to replay before it starts a WAL receiver.</summary>
+    public bool ReplaysBeforeStreaming { get; init; }
+
     /// <summary>
     /// The name of the recovery target parameter that is in effect, such as <c>recovery_target_name</c>; empty if there
     /// is none.

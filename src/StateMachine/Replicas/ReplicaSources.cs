@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
@@ -16,21 +17,28 @@ public static class ReplicaSources
 {
     /// <summary>
     /// The leader, or one of the replicas that offer themselves by <c>clonefrom</c>. Which one, the clock draws: no single one carries all copies, and one
-    /// that cannot is not asked for ever. Those of the node's own site come first.
+    /// that cannot is not asked for ever. Those of the node's own site come first. A member with damaged data is the
+    /// source only if no other member can be.
     /// </summary>
     internal static NodeName CloneSource(NodeView view, NodeName leader)
     {
         if (view.Request.CloneFromLeader) return leader;
         string? site = MemberTags.Of(view.Report).Site;
         bool IsNear(Member member) => site is null || MemberTags.Of(member.Report).Site == site;
+        bool isLeaderSound = view.State.Members.GetValueOrDefault(leader) is not { } leading
+            || ConditionCatalog.HasSoundData(leading.Report);
+        // A standby that does not offer itself may be unable to serve a clone, so it gets one attempt.
+        bool asksAll = !isLeaderSound && RetryRules.AttemptsOf(view, ActionKind.Clone) is null;
         ImmutableArray<Member> sources =
         [
-            .. view.State.Members.Values.Where(
-                member => member.Name != leader && member.Name != view.Self && WalSources.ServesWal(member) && MemberTags.Of(member.Report).CloneFrom),
+            .. from member in view.State.Members.Values
+               where member.Name != leader && member.Name != view.Self && WalSources.ServesWal(member)
+               where ConditionCatalog.HasSoundData(member.Report) && (asksAll || MemberTags.Of(member.Report).CloneFrom)
+               select member,
         ];
         ImmutableArray<NodeName> offering = [.. sources.Where(IsNear).Select(static member => member.Name)];
         // A leader near by before a replica far away.
-        if (offering.IsEmpty && !(view.State.Members.TryGetValue(leader, out Member? primary) && IsNear(primary)))
+        if (offering.IsEmpty && !(isLeaderSound && view.State.Members.TryGetValue(leader, out Member? primary) && IsNear(primary)))
             offering = [.. sources.Select(static member => member.Name)];
         return offering.IsEmpty ? leader : offering[(int)((uint)StableHash.Of($"{view.Self} {view.NowMs}") % (uint)offering.Length)];
     }

@@ -15,8 +15,26 @@ public static class ProblemCodes
     public const string AgentService = "agent.service";
     /// <summary>Pages on this member have failed their checksums.</summary>
     public const string DamagedPages = "data.checksums";
-    /// <summary>fsync or full_page_writes is off, so a crash can corrupt the data.</summary>
+    /// <summary>Every login to one database fails on this member, because its files are damaged or missing.</summary>
+    public const string BrokenDatabase = "data.broken-database";
+    /// <summary>fsync is off, so a crash can corrupt the data.</summary>
     public const string Durability = "postgres.durability";
+    /// <summary>full_page_writes is off, which is safe only on some file systems.</summary>
+    public const string FullPageWrites = "postgres.full-page-writes";
+    /// <summary>A file that the agent generates was edited by hand.</summary>
+    public const string EditedFile = "config.edited";
+    /// <summary>pg_hba.conf has changed since PostgreSQL loaded it.</summary>
+    public const string NotLoaded = "config.not-loaded";
+    /// <summary>The primary has no free connection for applications.</summary>
+    public const string NoConnections = "primary.no-connections";
+    /// <summary>A database approaches transaction ID wraparound.</summary>
+    public const string Wraparound = "postgres.wraparound";
+    /// <summary>A member has stopped reporting.</summary>
+    public const string Absent = "member.absent";
+    /// <summary>Applications fail on the primary, and would work on a standby.</summary>
+    public const string ImpairedPrimary = "primary.impaired";
+    /// <summary>As the primary, this member would reject writes.</summary>
+    public const string ReadOnly = "config.read-only";
     /// <summary>An extension or a locale that a database uses is not installed on this member.</summary>
     public const string Installation = "postgres.installation";
     /// <summary>The interface of the <c>vip</c> section is down, so clients could not reach the addresses on this node.</summary>

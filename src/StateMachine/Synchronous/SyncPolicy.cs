@@ -91,7 +91,7 @@ public static class SyncPolicy
             int order = MayLead(right.Member).CompareTo(MayLead(left.Member));
             if (order == 0) order = left.Doubt.CompareTo(right.Doubt);
             if (order == 0 && settings.RequiresLogicalSlots) order = left.Tags.HasUnreadyFeeds.CompareTo(right.Tags.HasUnreadyFeeds);
-            if (order == 0) order = RehearsalRules.Handicap(state, left.Member.Name).CompareTo(RehearsalRules.Handicap(state, right.Member.Name));
+            if (order == 0) order = CandidateRank.Of(state, left.Member.Name).CompareTo(CandidateRank.Of(state, right.Member.Name));
             if (order == 0) order = right.Tags.SyncPriority.CompareTo(left.Tags.SyncPriority);
             if (order == 0) order = CollationRules.HasMismatch(state, left.Member.Name).CompareTo(CollationRules.HasMismatch(state, right.Member.Name));
             if (order == 0) order = right.IsMember.CompareTo(left.IsMember);

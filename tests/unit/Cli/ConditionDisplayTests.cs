@@ -20,8 +20,45 @@ public sealed class ConditionDisplayTests
     [InlineData(ConditionStatus.NotChecked, "not_checked")]
     public async Task Every_code_is_in_every_display(ConditionStatus status, string label)
     {
+        // A cause hides its consequences, so the two are reported one after the other.
+        // The table of the members shows an absence in its own words.
+        foreach (var kinds in ConditionCatalog.All.Where(static kind => kind.Code != ProblemCodes.Absent)
+            .GroupBy(static kind => kind.HiddenBy == HiddenBy.Nothing))
+            await ShowsAllAsync(new([.. kinds.Select(static kind => new MemberProblem(kind.Code, $"<{kind.Code}>"))]), status, label);
+    }
+
+    [Fact]
+    public async Task Cause_hides_its_consequence_except_from_programs()
+    {
         await using ApiFixture api = await StartAsync();
-        ProblemList all = new([.. ConditionCatalog.All.Select(static kind => new MemberProblem(kind.Code, $"<{kind.Code}>"))]);
+        ProblemList both = ProblemList.Of(new(ProblemCodes.ReadOnly, "the cause"), new(ProblemCodes.Overridden, "the consequence"));
+        api.Node.Do(new TouchMember(RecordedCluster.Name(2), ReportOf(api, 2) with { Problems = both }));
+
+        Dictionary<string, string> displays = await DisplaysAsync(api);
+        Assert.All(displays.Values, static text => Assert.Contains("the cause", text));
+        Assert.Equal(["doctor"], displays.Keys.Where(name => displays[name].Contains("the consequence")));
+        Assert.Matches("the consequence\", ?\"hidden_by\": ?\"config.read-only\"", (await api.SendAsync("GET", "/cluster")).Text);
+    }
+
+    [Theory]
+    [InlineData(ProblemCodes.BootstrapEdited, false, 0)]
+    [InlineData(ProblemCodes.Repository, false, 1)]
+    [InlineData(ProblemCodes.NoGuard, false, 2)]
+    [InlineData(ProblemCodes.LoginsFail, true, 1)]
+    public async Task Nagios_check_follows_the_severity(string code, bool lacksResult, int exitCode)
+    {
+        await using ApiFixture api = await StartAsync();
+        ProblemList one = ProblemList.Of(new MemberProblem(code, "found"));
+        MemberReport report = lacksResult ? ReportOf(api, 2) with { NotChecked = one } : ReportOf(api, 2) with { Problems = one };
+        api.Node.Do(new TouchMember(RecordedCluster.Name(2), report));
+
+        (int exit, string output, _) = await FakeApi.RunAsync(["check", "cluster_conditions"], url: Url(api));
+        Assert.Equal((exitCode, exitCode > 0), (exit, output.Contains(code)));
+    }
+
+    private static async Task ShowsAllAsync(ProblemList all, ConditionStatus status, string label)
+    {
+        await using ApiFixture api = await StartAsync();
         MemberReport report = ReportOf(api, 2);
         report = status == ConditionStatus.Problem ? report with { Problems = all } : report with { NotChecked = all };
         api.Node.Do(new TouchMember(RecordedCluster.Name(2), report));

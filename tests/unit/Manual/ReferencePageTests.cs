@@ -102,6 +102,12 @@ public sealed class ReferencePageTests
         MustBe("docs/problems.md", "problem codes", Table("Code | Severity | Cause | Next step",
             from kind in ConditionCatalog.All
             select $"`{kind.Code}` | {kind.Severity.ToString().ToLowerInvariant()} | {kind.Cause} | {kind.NextStep}"));
+        MustBe("docs/problems.md", "effects", Table("Code | Rank | Untrusted copies | Hidden by",
+            from kind in ConditionCatalog.All
+            where kind.Rank != Rank.None || kind.Copies != Copies.Trusted || kind.HiddenBy != HiddenBy.Nothing
+            let copies = kind.Copies switch { Copies.Damaged => "Backups and clones", Copies.BackupsDamaged => "Backups", _ => "" }
+            let rank = kind.Rank == Rank.None ? "" : $"{kind.Rank.AtLevel10}"
+            select $"`{kind.Code}` | {rank} | {copies} | {Code(kind.HiddenBy.Code ?? "")}"));
     }
 
     [Fact]

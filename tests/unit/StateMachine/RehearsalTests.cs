@@ -4,6 +4,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -16,7 +17,8 @@ public sealed class RehearsalTests
     private const string Strict = """{"synchronous_mode":true,"synchronous_mode_strict":true}""";
     private static readonly NodeName A = new("a"), B = new("b"), C = new("c");
     private static readonly StandbyServer Streaming = new(new(1), new(1000), new(1000), A, true, []);
-    private static readonly RehearsalObservation Broken = new([new(ProblemCodes.LoginsFail, "broken")]) { NeedsRestart = true };
+    private static readonly RehearsalObservation Broken =
+        new([new(ProblemCodes.LoginsFail, "broken")]) { NeedsRestartSinceMs = -BrokenLoginDecisions.TurnMs };
     private readonly TestCluster cluster = TestCluster.Led("a", "b", "c").Upgraded();
 
     [Fact]
@@ -122,10 +124,31 @@ public sealed class RehearsalTests
         Assert.True(Restarts(Streaming, Broken with { UpstreamAccepts = true }));
         Assert.False(Restarts(Streaming, Broken));
         Assert.True(Restarts(Streaming with { IsStreaming = false }, Broken));
-        Assert.False(Restarts(Streaming, Broken with { UpstreamAccepts = true, NeedsRestart = false }));
+        Assert.False(Restarts(Streaming, Broken with { UpstreamAccepts = true, NeedsRestartSinceMs = null }));
 
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         Assert.False(Restarts(Streaming, Broken with { UpstreamAccepts = true }));
+    }
+
+    [Fact]
+    public void Standbys_restart_one_at_a_time()
+    {
+        bool RestartsAfter(NodeName self, long waitedMs)
+        {
+            NodeView view = TestCluster.Marked(cluster.View(self, Streaming));
+            RehearsalObservation results = Broken with { UpstreamAccepts = true, NeedsRestartSinceMs = view.NowMs - waitedMs };
+            return BrokenLoginDecisions.Restart(view.WithPostgres(seen => seen with { Rehearsals = results })) is not null;
+        }
+        foreach (string name in new[] { "b", "c" }) CollationRulesTests.Report(cluster, name, ProblemCodes.LoginsFail);
+        Assert.False(RestartsAfter(B, 0));
+        Assert.True(RestartsAfter(B, BrokenLoginDecisions.SettleMs));
+        Assert.False(RestartsAfter(C, BrokenLoginDecisions.SettleMs));
+        Assert.True(RestartsAfter(C, BrokenLoginDecisions.TurnMs));
+
+        Change(B, static report => report with { Problems = default, State = PostgresState.Starting });
+        Assert.False(RestartsAfter(C, BrokenLoginDecisions.SettleMs));
+        Change(B, static report => report with { State = PostgresState.Running });
+        Assert.True(RestartsAfter(C, BrokenLoginDecisions.SettleMs));
     }
 
     [Fact]
@@ -154,7 +177,8 @@ public sealed class RehearsalTests
             view = TestCluster.Holding(view.WithNowMs(nowMs).WithLeaseAtMs(nowMs));
             tracker = tracker.Observe(view.Observed, new(cluster.Lease.Epoch, PortAnswer.Failed), nowMs, nowMs);
         }
-        view = view.WithStall(tracker).WithPostgres(seen => seen with { Rehearsals = Broken with { NeedsRestart = needsRestart } });
+        RehearsalObservation results = needsRestart ? Broken : Broken with { NeedsRestartSinceMs = null };
+        view = view.WithStall(tracker).WithPostgres(seen => seen with { Rehearsals = results });
         Assert.Equal(needsRestart, NodeDecisions.Decide(view).Rule.Id == "stall.restart");
         Assert.True(RoutineProposals.Renews(view));
     }
@@ -178,7 +202,7 @@ public sealed class RehearsalTests
     {
         Change(C, report => report with { Host = "elsewhere" });
         cluster.Accept(new SetProxy(new("proxy", 5000, 7000, 0, "proxy", [ProxyRules.AddressesOf(cluster.State.Members[B])], [])));
-        Assert.True(RehearsalRules.Handicap(cluster.State, C) > RehearsalRules.Handicap(cluster.State, B));
+        Assert.True(CandidateRank.Of(cluster.State, C) > CandidateRank.Of(cluster.State, B));
     }
 
     [Fact]

@@ -112,8 +112,9 @@ function showHeadline(seen) {
   ].filter(Boolean).join(' '));
 }
 
-// The card of a member shows that member's problems.
-const otherConditions = cluster => (cluster.raft?.conditions ?? []).filter(one =>
+// The card of a member shows that member's problems, and whether it is absent.
+const otherConditions = cluster => (cluster.raft?.conditions ?? [])
+  .filter(one => !one.hidden_by && one.code !== 'member.absent').filter(one =>
   one.source !== 'member' || one.status !== 'problem' || !cluster.members.some(({ name }) => name === one.members[0]));
 const conditionTag = ({ status, severity }) =>
   status !== 'problem' || severity === 'warning' ? 'p.notice.warn' : severity === 'critical' ? 'p.notice.bad' : 'p.notice';

@@ -25,7 +25,8 @@ const silence = {
 };
 
 /** An agent of an earlier version tells only its note. */
-const problemsOf = member => member.raft?.problems ?? (member.raft?.note ? [{ code: 'unclassified', message: member.raft.note }] : []);
+const problemsOf = member => member.raft?.problems?.filter(problem => !problem.hidden_by)
+  ?? (member.raft?.note ? [{ code: 'unclassified', message: member.raft.note }] : []);
 const problemText = ({ code, message }) => code === 'unclassified' ? message : `${message} [${code}]`;
 
 /** Whether the leader has missed its renewals, by the clock of the node that is asked or by that of this page. */
@@ -136,7 +137,9 @@ function failoverLimit({ sync, peers }, spare) {
   const copies = Object.values(peers).filter(peer => peer.voter !== false && peer.kind !== 'witness').length;
   const standbys = sync.sync_standby?.split(',').length ?? 0;
   const failures = sync.leader ? standbys - sync.quorum : copies - 1;
-  const remedy = spare >= copies ? 'add a node with PostgreSQL' : `set synchronous_node_count to ${spare}`;
+  // The set is smaller than the setting while a standby is missing.
+  const remedy = spare >= copies ? 'add a node with PostgreSQL'
+    : `set synchronous_node_count to ${spare}, and keep that many standbys streaming`;
   return spare > 1 && failures < spare && el('p', null,
     `A failover survives ${failures} ${failures === 1 ? 'failure' : 'failures'}. To tolerate ${spare}, ${remedy}.`);
 }

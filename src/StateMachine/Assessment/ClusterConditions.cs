@@ -1,12 +1,13 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine.Conditions;
+namespace Patroni.Raft.StateMachine.Assessment;
 
 /// <summary>What the node that is asked knows in addition to the replicated state.</summary>
 /// <param name="UnixMs">Its wall clock.</param>
@@ -31,8 +32,35 @@ public static class ClusterConditions
     /// <summary>The feature level from which a member reports the checks that have no result.</summary>
     public const int NotCheckedLevel = 9;
 
-    /// <summary>The conditions of the members, most important first for each member, and then those of the cluster.</summary>
+    /// <summary>
+    /// The absent members, the conditions of the other members, most important first for each member, and then those of
+    /// the cluster.
+    /// </summary>
     public static ImmutableArray<Condition> Of(ClusterState state, ConditionInputs inputs)
+    {
+        ImmutableArray<Condition> found = Find(state, inputs);
+        bool lacksMember = state.Members.Values.Any(static member => member.Presence == MemberPresence.Silent);
+        return [.. found.Select(condition => condition with { HiddenBy = CauseOf(condition, found, lacksMember) })];
+    }
+
+    /// <summary>The problems of one member among the conditions.</summary>
+    public static ProblemList ProblemsOf(IEnumerable<Condition> conditions, NodeName member) => new(
+    [
+        .. from condition in conditions
+           where condition.IsMemberProblem && condition.Members.Contains(member)
+           select new MemberProblem(condition.Code, condition.Message),
+    ]);
+
+    private static string? CauseOf(Condition condition, ImmutableArray<Condition> all, bool lacksMember)
+    {
+        HiddenBy rule = ConditionCatalog.Of(condition.Code).HiddenBy;
+        if (rule == HiddenBy.AbsentMember)
+            return lacksMember && condition.Status == ConditionStatus.NotChecked ? rule.Code : null;
+        return all.Any(cause => cause.Code == rule.Code && cause.Status == ConditionStatus.Problem
+            && cause.Members.SequenceEqual(condition.Members)) ? rule.Code : null;
+    }
+
+    private static ImmutableArray<Condition> Find(ClusterState state, ConditionInputs inputs)
     {
         List<Condition> found = [.. OfMembers(state, inputs), .. OfSetup(state, inputs.Voters)];
         if (inputs.IsOutdated) return [.. found];
@@ -45,16 +73,16 @@ public static class ClusterConditions
             !found.Exists(known => known.IsMemberProblem && known.Code == condition.Code))];
     }
 
-    /// <summary>The problems of one member among the conditions.</summary>
-    public static ProblemList ProblemsOf(IEnumerable<Condition> conditions, NodeName member) => new(
-    [
-        .. from condition in conditions
-           where condition.IsMemberProblem && condition.Members.Contains(member)
-           select new MemberProblem(condition.Code, condition.Message),
-    ]);
-
     private static IEnumerable<Condition> OfMembers(ClusterState state, ConditionInputs inputs)
     {
+        foreach (Member member in state.Members.Values)
+        {
+            if (member is not { Presence: MemberPresence.Silent, Maintenance: null }) continue;
+            if (inputs.IsOutdated || member.Name == inputs.Own?.Name) continue;
+            yield return new(ConditionSource.Cluster, ProblemCodes.Absent,
+                "the member has stopped reporting; check its host and its agent", [member.Name]);
+        }
+
         if (inputs.LeaseAgeMs is { } age && Succession.Problem(state, age) is { } overdue)
             yield return new(ConditionSource.Member, overdue.Code, overdue.Message, [state.Leader!.Value]);
 
@@ -95,6 +123,7 @@ public static class ClusterConditions
     {
         MemberProblem?[] problems =
         [
+            CandidateRank.OfImpairedPrimary(state),
             Takeover.Problem(state),
             FaultTolerance.SharedHost(state),
             MemberProblem.Of(ProblemCodes.SiteLoss, [.. SiteSurvival.Assess(state).Select(static site => site.Outage ?? "")]),
