@@ -226,6 +226,56 @@ tests:
               summary: n2 of a has the problem replication.slot
               description: "`patroni-raft list` shows the cause and the next step. docs/problems.md explains each code."
 
+  - name: the level of the catalog decides which problems are critical
+    interval: 15s
+    input_series:
+      - {series: 'patroni_raft_condition{scope="a",name="n2",code="guard.missing",status="problem",level="critical"}', values: '1x20'}
+      - {series: 'patroni_raft_condition{scope="a",name="n3",code="postgres.logins-fail",status="not_checked",level="critical"}', values: '1x20'}
+      - {series: 'patroni_raft_condition{scope="a",name="n3",code="disk.trouble",status="problem",level="critical"}', values: '1x20'}
+      - {series: 'patroni_raft_condition{scope="a",name="n3",code="primary.impaired",status="problem",level="critical"}', values: '1x20'}
+      - {series: 'patroni_raft_condition{scope="a",name="n2",code="primary.impaired",status="problem",level="critical"}', values: '1x20'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: PatroniRaftCriticalProblem
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: a, name: n2, code: guard.missing}
+            exp_annotations:
+              summary: n2 of a has the critical problem guard.missing
+              description: "Clients or data are affected. `patroni-raft list` shows the cause and the next step."
+      - eval_time: 3m
+        alertname: PatroniRaftPrimaryImpaired
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: a}
+            exp_annotations:
+              summary: Applications fail on the primary of a, and would work on a standby
+              description: "`patroni-raft list` shows the cause, and the switchover that helps."
+
+  - name: a witness, nostream, node maintenance and stop-cluster fire nothing, unlike a stopped replica
+    interval: 15s
+    input_series:
+      - {series: 'patroni_postgres_running{scope="a",name="witness"}', values: '0x80'}
+      - {series: 'patroni_raft_postgres_expected{scope="a",name="witness"}', values: '0x80'}
+      - {series: 'patroni_postgres_running{scope="a",name="n2"}', values: '0x80'}
+      - {series: 'patroni_raft_postgres_expected{scope="a",name="n2"}', values: '1x80'}
+      - {series: 'patroni_replica{scope="a",name="n3"}', values: '1x80'}
+      - {series: 'patroni_postgres_running{scope="a",name="n3"}', values: '1x80'}
+      - {series: 'patroni_postgres_streaming{scope="a",name="n3"}', values: '0x80'}
+      - {series: 'patroni_raft_streaming_expected{scope="a",name="n3"}', values: '0x80'}
+      - {series: 'patroni_raft_condition{scope="a",name="n3",code="collation.mismatch",status="not_checked",level="warning"}', values: '1x80'}
+      - {series: 'patroni_raft_maintenance{job="patroni",instance="n4",scope="a",name="n4"}', values: '0 1 1 stale'}
+      - {series: 'up{job="patroni",instance="n4"}', values: '1 1 1 0x77'}
+      - {series: 'patroni_primary{scope="b",name="n1"}', values: '0x80'}
+      - {series: 'patroni_standby_leader{scope="b",name="n1"}', values: '0x80'}
+      - {series: 'patroni_raft_vip{scope="b",name="n1",address="10.0.0.10"}', values: '0x80'}
+      - {series: 'patroni_raft_cluster_stopped{scope="b",name="n1"}', values: '1x80'}
+      - {series: 'patroni_raft_problem{scope="b",name="n1",code="operator.cluster-stopped"}', values: '1x80'}
+      - {series: 'patroni_raft_condition{scope="b",name="n1",code="operator.cluster-stopped",status="problem",level="info"}', values: '1x80'}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS)
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{alertname="PatroniRaftPostgresDown",name="n2"}', value: 1}
+
   - name: archive_command fails
     interval: 15s
     input_series:

@@ -5,7 +5,7 @@ groups:
     rules:
       - alert: PatroniRaftNoPrimary
         # A node that is cut off from the others says that the cluster is unlocked, and without a quorum all do: in failsafe mode or pause the primary goes on.
-        expr: sum by (scope) (patroni_primary) + sum by (scope) (patroni_standby_leader) == 0 or (min by (scope) (patroni_cluster_unlocked) == 1 and max by (scope) (patroni_raft_has_leader) == 1)
+        expr: (sum by (scope) (patroni_primary) + sum by (scope) (patroni_standby_leader) == 0 or (min by (scope) (patroni_cluster_unlocked) == 1 and max by (scope) (patroni_raft_has_leader) == 1)) unless on (scope) patroni_raft_cluster_stopped == 1
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -38,7 +38,7 @@ groups:
           description: No failover is possible. Except in failsafe mode or a cluster pause, the primary stops when its lease expires. Run `patroni-raft raft status`, and start or reconnect a majority of the voters.
 
       - alert: PatroniRaftAddressLost
-        expr: sum by (scope, address) (patroni_raft_vip) != 1 unless on (scope) max by (scope) (patroni_standby_leader) == 1
+        expr: sum by (scope, address) (patroni_raft_vip) != 1 unless on (scope) max by (scope) (patroni_standby_leader) == 1 unless on (scope) patroni_raft_cluster_stopped == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -54,7 +54,8 @@ groups:
           description: Only {{ $value }} voters are left. Find the missing voters with `patroni-raft raft status`, and start or replace them.
 
       - alert: PatroniRaftNodeDown
-        expr: up{job=~"patroni.*"} == 0
+        # The host of a member in node maintenance may be down.
+        expr: up{job=~"patroni.*"} == 0 unless on (job, instance) last_over_time(patroni_raft_maintenance[1d]) == 1
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -62,7 +63,7 @@ groups:
           description: PostgreSQL may still be running on that host. Check the host and the patroni-raft service.
 
       - alert: PatroniRaftPostgresDown
-        expr: patroni_postgres_running == 0 unless patroni_raft_fenced == 1
+        expr: patroni_postgres_running == 0 unless patroni_raft_fenced == 1 unless patroni_raft_postgres_expected == 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -70,16 +71,34 @@ groups:
           description: Run `patroni-raft list` to see the state of the member and the cause.
 
       - alert: PatroniRaftMemberProblem
-        # The codes that are left out have an alert of their own, or name a repair that is under way.
-        expr: patroni_raft_problem{code!~"archive.failing|backup..*|verify..*|certificate.trouble|disk.(low|trouble|wait)|primary.stalled|replication.not-streaming|standby.remote-silent|sync.blocked|stall..*|rejoin.(clone|rewind|stop|turn|wait-checkpoint)"} == 1
+        # The codes that are left out have an alert of their own, or name a repair that is under way or planned work.
+        expr: patroni_raft_problem{code!~"archive.failing|backup..*|verify..*|certificate.trouble|disk.(low|trouble|wait)|primary.stalled|replication.not-streaming|standby.remote-silent|sync.blocked|stall..*|rejoin.(clone|rewind|stop|turn|wait-checkpoint)"} == 1 unless on (scope, name, code) patroni_raft_condition{level="info"} == 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.name }} of {{ $labels.scope }} has the problem {{ $labels.code }}"
           description: "`patroni-raft list` shows the cause and the next step. docs/problems.md explains each code."
 
+      - alert: PatroniRaftCriticalProblem
+        # The catalog of docs/problems.md sets the level. The codes that are left out have an alert of their own.
+        expr: max by (scope, name, code) (patroni_raft_condition{status="problem",level="critical",code!~"archive.gap|availability.no-eligible-member|disk.trouble|lease.overdue|primary.impaired|primary.stalled|quorum.lost|stall..*|sync.blocked"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.name }} of {{ $labels.scope }} has the critical problem {{ $labels.code }}"
+          description: "Clients or data are affected. `patroni-raft list` shows the cause and the next step."
+
+      - alert: PatroniRaftPrimaryImpaired
+        expr: max by (scope) (patroni_raft_condition{code="primary.impaired"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Applications fail on the primary of {{ $labels.scope }}, and would work on a standby
+          description: "`patroni-raft list` shows the cause, and the switchover that helps."
+
       - alert: PatroniRaftNotChecked
-        expr: max by (scope, name, code) (patroni_raft_condition{status="not_checked"}) == 1
+        # The collations are not checked in the databases from which pg_hba keeps the superuser out, which is a usual choice.
+        expr: max by (scope, name, code) (patroni_raft_condition{status="not_checked",code!="collation.mismatch"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -166,7 +185,7 @@ groups:
 
       - alert: PatroniRaftRecoveryWindowStale
         # The primary archives a commit and reads the window every 15 minutes, so the window of an idle cluster grows too.
-        expr: time() - max by (scope) (patroni_raft_backup_window_end_timestamp_seconds != 0) > 3600
+        expr: time() - max by (scope) (patroni_raft_backup_window_end_timestamp_seconds != 0) > 3600 unless on (scope) patroni_raft_cluster_stopped == 1
         for: 20m
         labels: {severity: critical}
         annotations:
@@ -213,7 +232,7 @@ groups:
           description: Check the host for CPU starvation or a hung disk.
 
       - alert: PatroniRaftNotStreaming
-        expr: patroni_replica == 1 and patroni_postgres_running == 1 and patroni_postgres_streaming == 0
+        expr: patroni_replica == 1 and patroni_postgres_running == 1 and patroni_postgres_streaming == 0 unless patroni_raft_streaming_expected == 0
         for: 5m
         labels: {severity: warning}
         annotations:

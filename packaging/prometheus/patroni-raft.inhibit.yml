@@ -1,0 +1,43 @@
+# Copy these rules into alertmanager.yml, so that one fault sends one notification. See docs/monitoring.md.
+inhibit_rules:
+  # A critical problem also fires the warning that earlier versions had for it.
+  - source_matchers: ['alertname="PatroniRaftCriticalProblem"']
+    target_matchers: ['alertname="PatroniRaftMemberProblem"']
+    equal: [scope, name, code]
+  - source_matchers: ['alertname="PatroniRaftCriticalProblem"']
+    target_matchers: ['alertname="PatroniRaftBackupProblem"']
+    equal: [scope, code]
+  - source_matchers: ['alertname="PatroniRaftCriticalProblem"', 'code="archive.failing"']
+    target_matchers: ['alertname=~"PatroniRaft(ArchivingFails|RecoveryWindowStale)"']
+    equal: [scope]
+
+  # The cause hides its consequences.
+  - source_matchers: ['alertname="PatroniRaftNoQuorum"']
+    target_matchers: ['alertname=~"PatroniRaft(NoPrimary|AddressLost|FailsafeActive|NotStreaming|NoFailoverCandidate|NotChecked)"']
+    equal: [scope]
+  - source_matchers: ['alertname="PatroniRaftNoPrimary"']
+    target_matchers: ['alertname=~"PatroniRaft(AddressLost|NotStreaming|NoFailoverCandidate|RecoveryWindowStale)"']
+    equal: [scope]
+  - source_matchers: ['alertname="PatroniRaftCommitsBlocked"']
+    target_matchers: ['alertname=~"PatroniRaft(SyncDegraded|NoFailoverCandidate)"']
+    equal: [scope]
+
+  # The rest follows the column "Hidden by" of docs/problems.md.
+  - source_matchers: ['alertname="PatroniRaftOneMoreFailureStops"']
+    target_matchers: ['alertname="PatroniRaftNotChecked"', 'code=~"raft.link|replication.login|rewind.unusable"']
+    equal: [scope]
+  - source_matchers: ['alertname=~"PatroniRaft.*"', 'code="archive.failing"']
+    target_matchers: ['alertname=~"PatroniRaft.*"', 'code="archive.delayed"']
+    equal: [scope, name]
+  - source_matchers: ['alertname=~"PatroniRaft.*"', 'code="backup.failed"']
+    target_matchers: ['alertname=~"PatroniRaft.*"', 'code="backup.overdue"']
+    equal: [scope, name]
+  - source_matchers: ['alertname=~"PatroniRaft.*"', 'code="config.read-only"']
+    target_matchers: ['alertname=~"PatroniRaft.*"', 'code="config.overridden"']
+    equal: [scope, name]
+  - source_matchers: ['alertname=~"PatroniRaft.*"', 'code="data.broken-database"']
+    target_matchers: ['alertname=~"PatroniRaft.*"', 'code="data.unreadable"']
+    equal: [scope, name]
+  - source_matchers: ['alertname=~"PatroniRaft.*"', 'code="verify.failed"']
+    target_matchers: ['alertname=~"PatroniRaft.*"', 'code="verify.overdue"']
+    equal: [scope, name]
