@@ -19,13 +19,7 @@ internal sealed class MachineRenewal(ProductionCluster production, ChaosNode nod
     public async Task RemoveAndJoinAsync()
     {
         await RetireAsync();
-        await RepeatAsync($"the removal of {node.Name}", async () =>
-        {
-            Printed removal = await production.CommandAsync(AnotherNode(), "raft", "remove", node.Name, "--force");
-            Printed members = await production.CommandAsync(AnotherNode(), "raft", "members");
-            bool isGone = members.ExitCode == 0 && !members.Output.Contains(node.RaftAddress, StringComparison.Ordinal);
-            return (isGone, removal);
-        });
+        await ChangeGroupAsync("remove", node.Name, isMemberAfterwards: false);
         await JoinAsync();
     }
 
@@ -53,6 +47,7 @@ internal sealed class MachineRenewal(ProductionCluster production, ChaosNode nod
 
     private async Task JoinAsync(params string[] options)
     {
+        bool mustBeAdded = false;
         await RepeatAsync($"the join of {node.Name}", async () =>
         {
             Printed token = await production.CommandAsync(AnotherNode(), "token");
@@ -63,10 +58,23 @@ internal sealed class MachineRenewal(ProductionCluster production, ChaosNode nod
                 "--file", node.ClusterFile,
             ];
             Printed join = await Product.RunProgramAsync(production.Cluster.Root, command[0], command[1..], Seconds);
+            // With --no-start, the node that ran init is told to take this further step.
+            mustBeAdded = join.Output.Contains($"raft add {node.RaftAddress}", StringComparison.Ordinal);
             return (join.ExitCode == 0, join);
         });
         production.Release(node);
+        if (mustBeAdded) await ChangeGroupAsync("add", node.RaftAddress, isMemberAfterwards: true);
     }
+
+    /// <summary>The answer of the command may be lost with a host, so the list of members decides.</summary>
+    private Task ChangeGroupAsync(string verb, string argument, bool isMemberAfterwards) =>
+        RepeatAsync($"raft {verb} {argument}", async () =>
+        {
+            Printed change = await production.CommandAsync(AnotherNode(), "raft", verb, argument, "--force");
+            Printed members = await production.CommandAsync(AnotherNode(), "raft", "members");
+            bool isMember = members.Output.Contains(node.RaftAddress, StringComparison.Ordinal);
+            return (members.ExitCode == 0 && isMember == isMemberAfterwards, change);
+        });
 
     private ChaosNode AnotherNode() => production.Present.First(other => other != node);
 }
