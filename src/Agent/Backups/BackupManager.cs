@@ -59,7 +59,7 @@ public sealed partial class BackupManager
 
     /// <summary>For <c>doctor</c>: why this member could not restore from the archive, or null.</summary>
     public async Task<string?> CheckAsync(CancellationToken cancellation) =>
-        await AuditAsync(readsAllWal: false, cancellation) is { } gap
+        await AuditAsync(SurveyDepth.Backups, cancellation) is { } gap
             ? $"{gap}; the primary takes a full backup, which 'patroni-raft backup list' shows"
         : isPrimary() ? await ArchiveAudit.WhyNotFetchedAsync(Repositories.Settings, FetchLimit, cancellation)
         : null;
@@ -69,31 +69,20 @@ public sealed partial class BackupManager
     public async Task RefreshAsync(CancellationToken cancellation)
     {
         PgBackRest tool = await Repositories.InstallAsync(RequireRepository(), cancellation);
-        await Monitor.SurveyAsync(tool, readsAllWal: true, cancellation);
+        await Monitor.SurveyAsync(tool, SurveyDepth.Everything, cancellation);
     }
 
-    /// <summary>For <c>backup expire</c>: deletes old backups with their WAL, and returns their labels.</summary>
-    /// <param name="keep">The number of full backups to keep; null for the configured retention.</param>
-    /// <param name="releasesClean">Whether the last backup without invalid page checksums may expire.</param>
-    /// <param name="cancellation">Kills pgBackRest.</param>
-    /// <exception cref="IOException">The expiry was refused, or has failed.</exception>
-    public async Task<string[]> ExpireAsync(int? keep, bool releasesClean, CancellationToken cancellation)
+    /// <summary>For <c>backup expire</c>: deletes backups with their WAL.</summary>
+    /// <exception cref="IOException">The expiry cannot start, or has failed.</exception>
+    public async Task<ExpiryResult> ExpireAsync(ExpiryRequest request, CancellationToken cancellation)
     {
         BackupRepository repository = RequireRepository();
         if (State.Backups?.Open is { } run)
             throw new IOException($"a {run.Title} is running; wait for it, or run 'patroni-raft backup cancel'");
         PgBackRest tool = await Repositories.InstallAsync(repository, cancellation);
-        RepositorySurvey survey = await Monitor.SurveyAsync(tool, readsAllWal: false, cancellation);
-        if (survey.DescribeRival(repository) is { } rival)
-            throw new IOException($"{rival}, and an expiry could delete WAL that is needed; {BackupMonitor.LeaveRepository}");
-        if (survey.DescribeInherited(State.Settings.Backup) is { } inherited) throw new IOException(inherited);
-        IReadOnlyList<StoredBackup> before = survey.Contents.Backups;
-        long kept = keep ?? RetentionRules.Configured(State.Settings.Backup, before, DateTimeOffset.UtcNow);
         try
         {
-            IReadOnlyList<StoredBackup> after =
-                await BackupExpiry.RunAsync(tool, before, State.Settings.Backup, kept, releasesClean, cancellation);
-            return [.. before.Select(static backup => backup.Label).Except(after.Select(static backup => backup.Label))];
+            return await new ExpiryManager(Repositories, Monitor).RunAsync(tool, request, null, cancellation);
         }
         finally
         {
@@ -154,7 +143,7 @@ public sealed partial class BackupManager
                 Start(reading, 0, async stop =>
                 {
                     await ArchiveAudit.ArchiveCommitAsync(Repositories.Settings, stop);
-                    await AuditAsync(readsAllWal: Monitor.Status?.Window is not [_, ..], stop);
+                    await AuditAsync(Monitor.Status?.Window is [_, ..] ? SurveyDepth.Newest : SurveyDepth.Everything, stop);
                 }, ending);
                 break;
         }
@@ -210,12 +199,12 @@ public sealed partial class BackupManager
     }
 
     /// <summary>Records a gap in the repository, which leads to a full backup.</summary>
-    private async Task<string?> AuditAsync(bool readsAllWal, CancellationToken cancellation)
+    private async Task<string?> AuditAsync(SurveyDepth depth, CancellationToken cancellation)
     {
         ClusterState state = State;
         if (state.Backups is not { } backups || Repositories.Settings.Repository is not { } repository) return null;
         PgBackRest tool = await Repositories.InstallAsync(repository, cancellation);
-        RepositorySurvey? survey = isPrimary() && !state.IsStandbyCluster ? await Monitor.SurveyAsync(tool, readsAllWal, cancellation) : null;
+        RepositorySurvey? survey = isPrimary() && !state.IsStandbyCluster ? await Monitor.SurveyAsync(tool, depth, cancellation) : null;
         // Until this cluster archives again, a rebuild would take the other cluster for its successor.
         if (survey is { Archive: { } archive, Rivals: [.., var rival] } && !RivalRules.Proven(archive, archive.PathTo(rival)).Any())
             await ArchiveAudit.ArchiveCommitAsync(Repositories.Settings, cancellation);
@@ -224,7 +213,7 @@ public sealed partial class BackupManager
             return (survey?.Contents ?? await tool.ReadAsync(cancellation)).Exists ? null
                 : throw new IOException(ArchiveAudit.NoStanza(repository));
         }
-        string? gap = await ArchiveAudit.FindGapAsync(repository, survey, state, cancellation);
+        string? gap = ArchiveAudit.FindGap(repository, survey, state);
         if (gap is null) return null;
         var audit = new BackupRun(BackupKind.Audit, BackupCause.Schedule, Self, BackupStatus.Unrestorable) { Detail = Limits.Brief(gap) };
         await ProposeAsync(new(backups.Version, audit), cancellation);

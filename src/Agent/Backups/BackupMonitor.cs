@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
@@ -34,11 +35,17 @@ public sealed class BackupMonitor(
     private readonly WindowReader windows = new();
     private readonly Lock publishing = new();
     private volatile RepositoryStatus? status;
+    private volatile FailedExpiry? failedExpiry;
     private long started, published;
 
     /// <summary>The last reading of the cluster's repository. Null on other members than the primary.</summary>
     public RepositoryStatus? Status =>
         status is { } last && IsLeader && last.Repository == State.Settings.Backup.Repository ? last : null;
+
+    /// <summary>The problems that the primary has found in the repository.</summary>
+    public IEnumerable<MemberProblem> Problems => Status is not { } last ? []
+        : failedExpiry is { } expiry && expiry.Repository == last.Repository ? last.Problems.Append(expiry.Problem)
+        : last.Problems;
 
     /// <summary>How long the oldest complete WAL file of the primary has been waiting for the archiver.</summary>
     public long WaitingMs =>
@@ -71,22 +78,27 @@ public sealed class BackupMonitor(
         return report with
         {
             Problems = ProblemList.Of(
-                [.. report.Problems.Items, archivingFails ? null : BackupHealth.Delay(WaitingMs), .. Status?.Problems ?? [], .. recorded]),
+                [.. report.Problems.Items, archivingFails ? null : BackupHealth.Delay(WaitingMs), .. Problems, .. recorded]),
         };
     }
 
+    /// <summary>Reports the failure of an expiry until an expiry succeeds.</summary>
+    internal void NoteExpiry(BackupRepository repository, string? failure) => failedExpiry = failure is null ? null
+        : new(repository.Name, new(ProblemCodes.BackupExpiryFailed,
+            $"old backups were not deleted: {failure}; remove the cause, and run 'patroni-raft backup expire'"));
+
     /// <summary>Reads the repository on the primary, and updates <see cref="Status"/>.</summary>
     /// <exception cref="IOException">The repository cannot be read.</exception>
-    internal async Task<RepositorySurvey> SurveyAsync(PgBackRest tool, bool readsAllWal, CancellationToken cancellation)
+    internal async Task<RepositorySurvey> SurveyAsync(PgBackRest tool, SurveyDepth depth, CancellationToken cancellation)
     {
         (PostgresSettings settings, long number, DateTimeOffset now) =
             (repositories.Settings with { Repository = tool.Repository }, Interlocked.Increment(ref started), DateTimeOffset.UtcNow);
-        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, readsAllWal, cancellation);
+        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, depth, cancellation, Status?.Survey.Lost);
+        bool readsAllWal = depth == SurveyDepth.Everything;
         List<MemberProblem> problems = [];
         if (survey.DescribeRival(tool.Repository) is { } rival)
             problems.Add(new(ProblemCodes.BackupSecondWriter, $"{rival}, so no backup expires, and a rebuild needs --timeline; {LeaveRepository}"));
-        if (survey.Own is [{ HasPageErrors: true } damaged, ..])
-            problems.Add(ChecksumProblem(survey, damaged, await DamagedRelations.DescribeAsync(settings, damaged.Label, cancellation)));
+        problems.AddRange(await FindDamageAsync(settings, survey, cancellation));
         BackupSettings policy = State.Settings.Backup;
         IReadOnlyList<StoredBackup> stored = survey.Contents.Backups;
         if (survey.Rivals.IsEmpty && survey.DescribeInherited(policy) is { } inherited
@@ -112,8 +124,35 @@ public sealed class BackupMonitor(
             ? [.. window.SkipLast(1), last with { End = newest.End }]
             : null;
 
-    private static MemberProblem ChecksumProblem(RepositorySurvey survey, StoredBackup damaged, string relations) =>
-        new(ProblemCodes.BackupChecksum, $"the backup {damaged.Label} found invalid page checksums on {damaged.Member ?? "the primary"} in {relations}; "
-            + (RetentionRules.LastClean(survey.Contents.Backups) is { } clean ? $"the last clean backup {clean.Label} does not expire; " : "")
-            + "switch over to an intact replica, run 'patroni-raft backup now --full', and then reinit the damaged member");
+    private async Task<List<MemberProblem>> FindDamageAsync(PostgresSettings settings, RepositorySurvey survey, CancellationToken cancellation)
+    {
+        List<MemberProblem> problems = [];
+        if (survey.Lost is [var oldest, ..])
+        {
+            problems.Add(new(ProblemCodes.BackupLost, $"files of the backup {oldest}"
+                + (survey.Lost.Count > 1 ? $" and of {survey.Lost.Count - 1} later backups" : "")
+                + " are missing or truncated, which can shorten the recovery window; check whether a cleaner or a lifecycle rule "
+                + $"deletes them, and put the files back or run {RetentionRules.DeleteCommand(oldest)}"));
+        }
+        if (survey.Own is not [var newest, ..]) return problems;
+        ImmutableArray<BackupFinding>? findings = State.Backups?.Findings;
+        string member = newest.Member ?? "the primary";
+        string remedy = (DamageRules.LastGood(survey.Present, survey.Own, findings) is { } good ? $"the last good backup {good.Label} does not expire; " : "")
+            + "switch over to an intact replica, run 'patroni-raft backup now --full', and then reinit the damaged member";
+        if (newest.HasPageErrors)
+        {
+            string relations = await DamagedRelations.DescribeAsync(settings, newest.Label, cancellation);
+            problems.Add(new(ProblemCodes.BackupChecksum, $"the backup {newest.Label} found invalid page checksums on {member} in {relations}; {remedy}"));
+        }
+        if (DamageRules.LacksFiles(newest, findings))
+        {
+            problems.Add(new(ProblemCodes.BackupIncomplete, newest.MissingFiles is { } missing
+                ? $"the backup {newest.Label} from {member} lacks {missing}; {remedy}"
+                : $"relation files were missing, and no later check has covered all databases of the backup {newest.Label}; "
+                    + "run 'patroni-raft backup verify'"));
+        }
+        return problems;
+    }
+
+    private sealed record FailedExpiry(string Repository, MemberProblem Problem);
 }

@@ -34,13 +34,9 @@ internal sealed partial class BackupWork(ConfigurationStore configuration, Repli
             if (repositories.Settings.Repository is { } repository) await repositories.InstallAsync(repository, cancellation);
             await RemoveUnfinishedAsync(run);
             if (!run.Target.IsValid) await AwaitArchivingAsync(run, cancellation);
-            var job = new BackupJob(repositories.Settings, State.Settings.Backup, step => progress = step, LogOutput);
-            if (run.IsBackup)
-            {
-                string result = await job.TakeAsync(
-                    run, State.Config.Json, tool => monitor.SurveyAsync(tool, readsAllWal: false, cancellation), cancellation);
-                return run with { Status = BackupStatus.Succeeded, Detail = result };
-            }
+            PostgresSettings settings = repositories.Settings;
+            var job = new BackupJob(settings, State.Settings.Backup, step => progress = step, LogOutput);
+            if (run.IsBackup) return await TakeAsync(run, job, settings.Repository, cancellation);
             if (run.Target.IsValid) return await VerifyAsync(run, job, cancellation);
             (Lsn target, string segment) = await job.ArchiveAsync(cancellation);
             return run with { Status = BackupStatus.Requested, Owner = BackupRules.Verifier(State, Self), Target = target, Segment = segment };
@@ -51,6 +47,41 @@ internal sealed partial class BackupWork(ConfigurationStore configuration, Repli
             return cancellation.IsCancellationRequested || (!run.Target.IsValid && !isPrimary())
                 ? run with { Status = BackupStatus.Interrupted, Detail = $"{Self} stopped running as the primary" }
                 : run with { Status = BackupStatus.Failed, Detail = ErrorText.Of(error) };
+        }
+    }
+
+    private async Task<BackupRun> TakeAsync(BackupRun run, BackupJob job, BackupRepository? repository, CancellationToken cancellation)
+    {
+        TakenBackup? taken = await job.TakeAsync(
+            run, State.Config.Json, tool => monitor.SurveyAsync(tool, SurveyDepth.Newest, cancellation), cancellation);
+        if (taken is null) return run with { Status = BackupStatus.Succeeded, Detail = "" };
+        job.Begin("expiring old backups");
+        string expiry = await ExpireAsync(new(repository!) { Limit = job.LimitOf("pgBackRest") }, taken.Finding, cancellation);
+        await job.ArchiveFirstCommitAsync(taken.Backup, cancellation);
+        return run with
+        {
+            Status = BackupStatus.Succeeded,
+            Detail = $"{taken.Backup.Label}, {taken.Backup.Bytes >> 20} MiB{expiry}{taken.Remarks}",
+            Finding = taken.Finding,
+        };
+    }
+
+    /// <summary>Returns a part of the run's description. A failed expiry is no failed backup, whose repetition would fill the repository.</summary>
+    private async Task<string> ExpireAsync(PgBackRest tool, BackupFinding? finding, CancellationToken cancellation)
+    {
+        try
+        {
+            ExpiryResult result = tool.ExpiresAfterBackups
+                ? await new ExpiryManager(repositories, monitor).RunAsync(tool, new(), finding, cancellation)
+                : new([], (await tool.ReadAsync(cancellation)).Backups);
+            return $"; the oldest backup is from {TimeText.Utc(result.Remaining[0].Ended)}"
+                + (result.Refusal is { } refusal ? $"; no backup was expired, because {refusal}" : "")
+                + (result.Notice is { } notice ? $"; {notice}" : "");
+        }
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
+        {
+            monitor.NoteExpiry(tool.Repository, ErrorText.Of(error));
+            return $"; the expiry of old backups failed: {ErrorText.Of(error)}";
         }
     }
 

@@ -4,6 +4,7 @@ using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -28,6 +29,21 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
     /// <summary>Why <c>backup.repository</c> cannot get a value, or null.</summary>
     public string? WhyRefused(string? name) => name is null || name == State.Settings.Backup.Repository || File.Exists(Named(name).OptionsFile) ? null
         : "backup.repository: this node has no options for that repository; run 'patroni-raft backup setup' instead";
+
+    /// <summary>The cluster state with all changes that were acknowledged before the call.</summary>
+    /// <exception cref="IOException">The Raft group has no quorum.</exception>
+    internal async Task<ClusterState> ReadCurrentAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            await raft.ReadBarrierAsync(TimeSpan.FromSeconds(5), cancellation);
+            return State;
+        }
+        catch (Exception error) when (error is NoLeaderException or ProposalOutcomeUnknownException or RaftStoppedException)
+        {
+            throw new IOException("the Raft group has no quorum; run 'patroni-raft explain'", error);
+        }
+    }
 
     /// <summary>Generates the member's configuration. Missing options are copied from another member, over the Raft connection.</summary>
     public async Task<PgBackRest> InstallAsync(BackupRepository repository, CancellationToken cancellation)
@@ -70,7 +86,7 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         // A cluster that uses this location already must be able to change its credentials.
         PostgresSettings settings = Settings;
         if (State.Leader != settings.Name || settings.Repository?.Location == repository.Location) return contents;
-        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, readsAllWal: false, cancellation);
+        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, SurveyDepth.Newest, cancellation);
         return survey.DescribeRival(repository) is { } rival
             ? throw new IOException($"{rival}, and this cluster does not have that WAL; choose another path")
             : contents;
@@ -87,7 +103,7 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
     /// <summary>Deletes the probe, and the credentials of a repository that the cluster has not adopted.</summary>
     public async Task CleanAsync(BackupRepository repository, CancellationToken cancellation)
     {
-        await raft.ReadBarrierAsync(TimeSpan.FromSeconds(5), cancellation);
+        await ReadCurrentAsync(cancellation);
         var tool = new PgBackRest(repository);
         try
         {

@@ -57,7 +57,8 @@ public sealed record RepositoryRequest(
     [Doc("check, list, expire, write, read, create or clean.")] string Step,
     [Doc("The future value of backup.repository. Not used by check, list and expire.")] string? Repository = null,
     [Doc("For expire: the number of full backups to keep, instead of the configured retention.")] int? Keep = null,
-    [Doc("For expire: whether the last backup without invalid page checksums may expire.")] bool? ReleaseClean = null) : IApiRequest;
+    [Doc("For expire: whether the last good backup may expire.")] bool? ReleaseClean = null,
+    [Doc("For expire: the label of the only backup to delete, with the backups that depend on it.")] string? Backup = null) : IApiRequest;
 
 /// <summary>The result of a <see cref="RepositoryRequest"/>.</summary>
 public sealed record RepositoryResponse(
@@ -65,7 +66,8 @@ public sealed record RepositoryResponse(
     [Doc("After write: whether archive_mode is off.")] bool NeedsRestart = false,
     [Doc("After read: the number of existing backups.")] int Backups = 0,
     [Doc("After read: the settings of the newest backup, if it records them.")] BackupPolicy? Policy = null,
-    [Doc("After expire: the labels of the deleted backups.")] IReadOnlyList<string>? Expired = null);
+    [Doc("After expire: the labels of the deleted backups.")] IReadOnlyList<string>? Expired = null,
+    [Doc("After expire: why more backups remain than were asked for.")] string? Notice = null);
 
 /// <summary>The retention and the schedules of a repository, as in the section <c>backup</c>.</summary>
 public sealed record BackupPolicy(

@@ -25,10 +25,11 @@ internal static class BackupEndpoints
     public static Task List(HttpContext context, ApiContext api)
     {
         (ClusterState state, long now) = (api.View.State, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds());
-        RepositoryStatus? status = (api.Node as NodeAgent)?.Backups.Monitor.Status;
+        BackupMonitor? monitor = (api.Node as NodeAgent)?.Backups.Monitor;
+        RepositoryStatus? status = monitor?.Status;
         // The primary knows its own findings a moment before the Raft log does.
         IEnumerable<MemberProblem> problems = status is null ? BackupHealth.Problems(state, now)
-            : BackupHealth.OfRecord(state, now).Concat(status.Problems);
+            : BackupHealth.OfRecord(state, now).Concat(monitor!.Problems);
         return Reply.Json(context, new BackupsResponse(state is { Backups: not null, IsStandbyCluster: false }, BackupHealth.Summary(state, now),
             [.. problems.Select(static problem => new BackupProblem(problem.Code, problem.Message))],
             [.. (state.Backups?.Runs ?? []).Select(Describe)],
@@ -81,7 +82,11 @@ internal static class BackupEndpoints
     private static async Task<RepositoryResponse> StepAsync(BackupManager backups, RepositoryRequest request, CancellationToken cancellation)
     {
         if (request.Step == "check") return new(await backups.CheckAsync(cancellation));
-        if (request.Step == "expire") return new(Expired: await backups.ExpireAsync(request.Keep, request.ReleaseClean == true, cancellation));
+        if (request.Step == "expire")
+        {
+            ExpiryResult result = await backups.ExpireAsync(new(request.Keep, request.ReleaseClean == true, request.Backup), cancellation);
+            return result.Refusal is { } refusal ? new(refusal) : new(Expired: result.Deleted, Notice: result.Notice);
+        }
         if (request.Step == "list")
         {
             await backups.RefreshAsync(cancellation);

@@ -17,7 +17,8 @@ internal static class BackupVerbs
         var detach = new Option<bool>("--no-wait") { Description = "Return when the run has started" };
         Option<string?> format = new Option<string?>("--format", "-f") { Description = "Output format" }.OneOf("pretty", "json");
         Option<int?> keep = Values.Integer("--keep", "Keep only this many full backups, instead of the configured retention");
-        var release = new Option<bool>("--release-clean") { Description = "Let the last backup without invalid page checksums expire too" };
+        var release = new Option<bool>("--release-clean") { Description = "Let the last good backup expire too, although newer backups are damaged" };
+        var label = new Option<string?>("--backup") { Description = "Delete only this backup, and the backups that depend on it", HelpName = "LABEL" };
         Option<bool> force = ClusterVerb.Force();
         root.Subcommands.Add(new("backup", "Set up, take and verify backups")
         {
@@ -28,7 +29,7 @@ internal static class BackupVerbs
                 (parsed, backups, stop) => StartAsync("verify", parsed, backups, stop)),
             WithCluster(new("list", "Show the stored backups, the recovery window and the recent runs") { format },
                 (parsed, cluster, stop) => BackupListing.PrintAsync(cluster, parsed.GetValue(format) == "json", terminal, stop)),
-            WithCluster(new("expire", "Delete the backups and the WAL that the retention no longer keeps") { keep, release, force },
+            WithCluster(new("expire", "Delete the backups and the WAL that the retention no longer keeps") { keep, label, release, force },
                 ExpireAsync),
             With(new("cancel", "Stop the running backup or verification"),
                 async (_, backups, stop) => terminal.Output.WriteLine((await backups.ChangeAsync(null, stop)).Message)),
@@ -50,7 +51,8 @@ internal static class BackupVerbs
 
         async Task ExpireAsync(ParseResult parsed, ClusterClient cluster, CancellationToken cancellation)
         {
-            var request = new RepositoryRequest("expire", Keep: parsed.GetValue(keep), ReleaseClean: parsed.GetValue(release));
+            var request = new RepositoryRequest("expire", Keep: parsed.GetValue(keep), ReleaseClean: parsed.GetValue(release), Backup: parsed.GetValue(label));
+            if (request is { Keep: not null, Backup: not null }) throw new CliException("--keep and --backup are mutually exclusive.", 2);
             if (request.Keep is < 1 or > BackupSettings.LargestRetention)
                 throw new CliException($"--keep must be between 1 and {BackupSettings.LargestRetention}.", 2);
             if ((await cluster.ReadAsync(cancellation)).Leader is not { } leader || ClusterView.Api(leader) is not { } primary)
@@ -58,13 +60,14 @@ internal static class BackupVerbs
                 throw new CliException("The cluster has no primary. Run 'patroni-raft explain'. "
                     + "To delete backups without a primary, see \"The repository is full\" in the manual.");
             }
-            if ((request.Keep is not null || request.ReleaseClean == true) && !parsed.GetValue(force)
+            if (request is { Keep: not null } or { Backup: not null } or { ReleaseClean: true } && !parsed.GetValue(force)
                 && !terminal.Confirm("Recovery to the times of the deleted backups will be impossible. Delete them?"))
                 throw new CliException("Aborting; nothing has changed.");
             RepositoryResponse answer = await new BackupClient(cluster.Api).StepAsync(primary, request, TimeSpan.FromHours(1), cancellation);
             terminal.Output.WriteLine(answer.Problem is { } problem ? throw new CliException($"The expiry failed: {problem.TrimEnd('.')}.")
                 : answer.Expired is [_, ..] labels ? $"Deleted the backups {string.Join(", ", labels)}, and the WAL that only they needed."
                 : "No backup has expired. 'patroni-raft backup list' shows the stored backups.");
+            if (answer.Notice is { } notice) terminal.Error.WriteLine($"Warning: {char.ToUpperInvariant(notice[0])}{notice[1..]}.");
         }
 
         async Task StartAsync(string kind, ParseResult parsed, BackupClient backups, CancellationToken cancellation)

@@ -157,8 +157,8 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
         {
             StoredBackup backup = candidates[0];
             terminal.Output.WriteLine($"Restoring the backup {backup.Label} ({backup.Bytes >> 20} MiB), and replaying timeline {plan.Timeline} to {Target}.");
-            if (backup.HasPageErrors)
-                terminal.Error.WriteLine("Warning: This backup has pages with invalid checksums. To start from an older backup, use --backup.");
+            if (backup.Damage is { } damage)
+                terminal.Error.WriteLine($"Warning: This backup {damage}. To start from an older backup, use --backup.");
             var controller = new InstanceController(settings.DataDir, settings.Binary("postgres"), LogOf(settings), NullLogger<InstanceController>.Instance);
             var bootstrap = new Bootstrap(settings with { CustomBootstrap = MethodFor(backup, fetch) }, controller, NullLogger<Bootstrap>.Instance)
             {

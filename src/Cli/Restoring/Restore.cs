@@ -69,7 +69,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         if (repository is not null)
         {
             RepositorySurvey survey = await AskPostgresAsync(() =>
-                RepositorySurvey.TakeAsync(settings, new(repository), readsAllWal: isCheck, cancellation));
+                RepositorySurvey.TakeAsync(settings, new(repository), isCheck ? SurveyDepth.Everything : SurveyDepth.Backups, cancellation));
             // The primary's history lacks a timeline if a later restore went back beyond its beginning.
             if (Timeline is null && survey.AbandonedAt(target.Time) is { } abandoned)
             {
@@ -284,10 +284,10 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     {
         var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup);
         if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
-        plan = plan with { Backups = copy.CandidatesIn(stored, plan, request) };
+        plan = plan with { Backups = RecoveryPlanner.PreferComplete(copy.CandidatesIn(stored, plan, request)) };
         if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.History.Timeline).Message);
-        if (plan.Backups[0].HasPageErrors)
-            terminal.Error.WriteLine($"Warning: The backup {plan.Backups[0].Label} has pages with invalid checksums. To start from an older backup, use --backup.");
+        if (plan.Backups[0].Damage is { } damage)
+            terminal.Error.WriteLine($"Warning: The backup {plan.Backups[0].Label} {damage}. To start from an older backup, use --backup.");
         return plan;
     }
 

@@ -32,25 +32,16 @@ public static class ArchiveAudit
     /// <param name="repository">The cluster's repository.</param>
     /// <param name="survey">Its contents.</param>
     /// <param name="state">A state from before the survey, so that the listing includes all WAL that the state calls archived.</param>
-    /// <param name="cancellation">Ends the search.</param>
-    /// <exception cref="IOException">The repository cannot be read.</exception>
-    public static async Task<string?> FindGapAsync(
-        BackupRepository repository, RepositorySurvey survey, ClusterState state, CancellationToken cancellation)
+    public static string? FindGap(BackupRepository repository, RepositorySurvey survey, ClusterState state)
     {
-        var tool = new PgBackRest(repository);
         RepositoryContents contents = survey.Contents;
         if (!contents.Exists) return NoStanza(repository);
-        if (contents.Backups is [.., var last] && !survey.Present.Contains(last)) return $"files of the backup {last.Label} are missing";
+        if (contents.Backups is [.., var last] && !survey.Present.Contains(last))
+            return $"files of the backup {last.Label} are missing or truncated";
         if (survey is not { Own: [var newest, ..], Archive: { } stored }) return "the repository has no backup of this cluster";
         // New replicas start from the last backup. With a rival, the two clusters would outdo each other until the repository is full.
         if (survey.Rivals.IsEmpty && contents.Backups[^1] != newest)
             return $"the newest backup {contents.Backups[^1].Label} does not lead to the cluster's timeline";
-        // pgBackRest lists a backup even if its files are gone.
-        foreach (string label in newest.References.Append(newest.Label))
-        {
-            if (contents.Backups.FirstOrDefault(one => one.Label == label) is not { } part || !await tool.IsCompleteAsync(part, cancellation))
-                return $"files of the backup {label} are missing or truncated";
-        }
         if (ArchiveState.Of(state) is not { } archive || archive.Timeline != survey.Path.Timeline
             || (archive.Timeline.Value > 1 && survey.Path.Branches.IsEmpty)
             || SegmentRange.Parse(newest.FirstSegment, archive.SegmentBytes) is not { } first) return null;

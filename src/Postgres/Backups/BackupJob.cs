@@ -11,6 +11,12 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Backups;
 
+/// <summary>A new backup in the cluster's repository.</summary>
+/// <param name="Backup">The backup.</param>
+/// <param name="Finding">The verdict; null if the primary's files could not all be checked.</param>
+/// <param name="Remarks">The end of the run's description.</param>
+public sealed record TakenBackup(StoredBackup Backup, BackupFinding? Finding, string Remarks);
+
 /// <summary>The steps of a backup on the primary. A failure is an exception with a public message.</summary>
 /// <param name="settings">The instance.</param>
 /// <param name="backup">The cluster's settings.</param>
@@ -21,17 +27,19 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     // Linux limits one argument to 128 KiB.
     private const int LongestAnnotation = 120_000;
 
+    private static readonly TimeSpan FileCheckLimit = TimeSpan.FromMinutes(5);
+
     private volatile string step = "";
 
     /// <summary>Kills the programs that a crashed agent has left running.</summary>
     public static void KillLeftovers(PostgresSettings settings) => new WriterMark(MarkOf(settings)).Kill();
 
-    /// <summary>Takes a backup, expires old backups, and returns a description.</summary>
+    /// <summary>Takes a backup. The result is null if the user's command has taken it.</summary>
     /// <param name="run">The run.</param>
     /// <param name="configJson">The dynamic configuration, which the backup records.</param>
     /// <param name="survey">Reads the repository, and reports its problems.</param>
     /// <param name="cancellation">Kills the work.</param>
-    public async Task<string> TakeAsync(
+    public async Task<TakenBackup?> TakeAsync(
         BackupRun run, string configJson, Func<PgBackRest, Task<RepositorySurvey>> survey, CancellationToken cancellation)
     {
         using var login = new ToolLogin(settings, purpose: "backup");
@@ -42,7 +50,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         if (settings.Repository is not { } repository)
         {
             await RunCommandAsync("backup.command", backup.Command!, variables, LimitOf("backup.command"), cancellation);
-            return "";
+            return null;
         }
         var tool = new PgBackRest(repository) { Limit = LimitOf("pgBackRest") };
         Begin($"reading the repository {repository.Location}");
@@ -55,8 +63,13 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         await ArchiveAsync(cancellation);
         if (isFull) await ArchiveHistoriesAsync(tool, repository, cancellation);
 
+        // Without this check, backups of a damaged primary could replace all good backups before the next verification.
+        Begin("searching for missing relation files");
+        RelationFiles files = await RelationFiles.CheckAsync(
+            database => LocalServer.Of(settings with { Database = database }, FileCheckLimit), settings.Database, cancellation);
+
         Begin("waiting for a checkpoint");
-        string config = Convert.ToBase64String(Encoding.UTF8.GetBytes(configJson));
+        string config = Encode(configJson);
         ChildSpec spec = tool.Spec(
         [
             $"--type={type}", $"--pg1-port={address.Port}", $"--pg1-database={settings.Database}",
@@ -65,6 +78,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
             $"--annotation={RepositoryContents.SegmentKey}={ParameterTranslation.SegmentBytesOf(settings.DataDir)}",
             .. config.Length > LongestAnnotation ? [] : (string[])[$"--annotation={RepositoryContents.ConfigurationKey}={config}"],
             .. isExtra ? (string[])[$"--annotation={RepositoryContents.ExtraKey}={NameText.Words(run.Cause)}"] : [],
+            .. files.Damage is { } missing ? (string[])[$"--annotation={RepositoryContents.MissingKey}={Encode(missing)}"] : [],
             .. before.Path.LastRebuild?.Began is { } rebuilt
                 ? (string[])[$"--annotation={RepositoryContents.RebuiltKey}={rebuilt.ToUnixTimeSeconds()}"]
                 : [],
@@ -75,25 +89,22 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
             if (Percentage().Match(line) is { Success: true, Value: var percent })
                 Begin(percent == "100" ? "archiving the last WAL" : $"copied {percent} %");
         }, cancellation);
-        Begin("expiring old backups");
-        RepositorySurvey after = await survey(tool);
-        if (after.Own is not [var newest, ..]) throw new IOException("the repository does not list the new backup");
-        IReadOnlyList<StoredBackup> all = after.Contents.Backups;
-        // pgBackRest would count the backups of both clusters, and delete the WAL of the cluster with the lower timeline.
-        string? hold = after.DescribeRival(repository) ?? after.DescribeInherited(backup);
-        if (hold is null && tool.ExpiresAfterBackups)
-        {
-            long kept = RetentionRules.Configured(backup, all, DateTimeOffset.UtcNow);
-            all = await BackupExpiry.RunAsync(tool, all, backup, kept, releasesClean: false, cancellation);
-        }
-        // A recovery to a time needs a later commit, which an idle cluster would lack.
+        if ((await survey(tool)).Own is not [var newest, ..]) throw new IOException("the repository does not list the new backup");
+        BackupVerdict? verdict = files.Damage is not null ? BackupVerdict.Incomplete
+            : newest.HasPageErrors ? BackupVerdict.InvalidPages
+            : files.NotChecked.Count == 0 ? BackupVerdict.Complete
+            : null;
+        return new(newest, verdict is { } known ? new(newest.Label, known) : null,
+            files.Remark + (newest.Damage is { } damage ? $". Warning: the backup {damage}; see 'patroni-raft backup list'" : ""));
+    }
+
+    /// <summary>A recovery to a time needs a later commit, which an idle cluster would lack.</summary>
+    public async Task ArchiveFirstCommitAsync(StoredBackup newest, CancellationToken cancellation)
+    {
         Begin("archiving the first commit after the backup");
         double remainingMs = (newest.EarliestTarget - DateTimeOffset.UtcNow).TotalMilliseconds;
         await Task.Delay(TimeSpan.FromMilliseconds(Math.Clamp(remainingMs, 0, 1000) + 10), cancellation);
         await ArchiveAudit.ArchiveCommitAsync(settings, cancellation);
-        return $"{newest.Label}, {newest.Bytes >> 20} MiB; the oldest backup is from {TimeText.Utc(all[0].Ended)}"
-            + (newest.HasPageErrors ? ". Warning: pages with invalid checksums were copied; see 'patroni-raft backup list'" : "")
-            + (hold is null ? "" : $". Warning: no backup was expired, because {hold}");
     }
 
     /// <summary>Archives all WAL up to now. Returns a position before the last record, and the last segment.</summary>
@@ -107,10 +118,11 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         return (target, wal?.Segment ?? throw new IOException($"archive_mode is off; turn it on, and run 'patroni-raft restart {settings.Scope} --rolling'"));
     }
 
-    internal void Begin(string next) => progress(step = next);
+    /// <summary>Reports the next step.</summary>
+    public void Begin(string next) => progress(step = next);
 
     /// <summary>Another tool may wait for a server whose work cannot be seen from here, so it has no default limit.</summary>
-    internal ProgressLimit LimitOf(string name) => new(name, backup.StallTimeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms)
+    public ProgressLimit LimitOf(string name) => new(name, backup.StallTimeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms)
         : settings.Repository is null ? ProgressLimit.CommandStandstill : TimeSpan.FromMinutes(30))
     { Report = stall => progress(stall.Length > 0 ? $"{step}; {stall}" : step) };
 
@@ -131,6 +143,8 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         cancellation.ThrowIfCancellationRequested();
         if (!result.IsSuccess) throw new IOException($"{key} failed: {result.Error ?? $"{result.Exit}; its output is in the agent's log on {settings.Name}"}");
     }
+
+    private static string Encode(string annotation) => Convert.ToBase64String(Encoding.UTF8.GetBytes(annotation));
 
     /// <summary>The mark differs from the data directory's, so that no stop of PostgreSQL waits for a backup.</summary>
     private static string MarkOf(PostgresSettings settings) => Path.Combine(settings.StateDirectory, "backup");

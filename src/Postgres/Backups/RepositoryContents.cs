@@ -13,7 +13,7 @@ namespace Patroni.Raft.Postgres.Backups;
 public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup> Backups, IReadOnlyList<StoredArchive> Archives)
 {
     internal const string ConfigurationKey = "patroni-raft-config", SegmentKey = "patroni-raft-segment-size", ExtraKey = "patroni-raft-extra";
-    internal const string MemberKey = "patroni-raft-member", RebuiltKey = "patroni-raft-rebuilt";
+    internal const string MemberKey = "patroni-raft-member", RebuiltKey = "patroni-raft-rebuilt", MissingKey = "patroni-raft-missing";
     private const int Unreadable = 99, UsualSegmentBytes = 1 << 24;
 
     /// <summary>False if pgBackRest reports that no process on this host holds the backup lock.</summary>
@@ -52,6 +52,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
     {
         string? Note(string key) =>
             backup.TryGetProperty("annotation", out JsonElement notes) && notes.TryGetProperty(key, out JsonElement note) ? note.GetString() : null;
+        string? EncodedNote(string key) => Note(key) is { } encoded ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)) : null;
         int id = backup.GetProperty("database").GetProperty("id").GetInt32();
         JsonElement system = systems.First(one => one.GetProperty("id").GetInt32() == id);
         string version = system.GetProperty("version").GetString()!;
@@ -61,7 +62,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
             backup.GetProperty("info").GetProperty("size").GetInt64(),
             backup.TryGetProperty("error", out JsonElement error) && error.ValueKind == JsonValueKind.True,
             int.TryParse(Note(SegmentKey), out int bytes) ? bytes : UsualSegmentBytes,
-            Note(ConfigurationKey) is { } encoded ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)) : null)
+            EncodedNote(ConfigurationKey))
         {
             End = backup.TryGetProperty("lsn", out JsonElement lsn) ? Lsn.Parse(lsn.GetProperty("stop").GetString()!) : default,
             References = backup.GetProperty("reference") is { ValueKind: JsonValueKind.Array } labels
@@ -71,6 +72,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
             IsFull = backup.GetProperty("type").ValueEquals("full"),
             IsExtra = Note(ExtraKey) is not null,
             Member = Note(MemberKey),
+            MissingFiles = EncodedNote(MissingKey),
             ClusterRebuilt = uint.TryParse(Note(RebuiltKey), out uint seconds) ? DateTimeOffset.FromUnixTimeSeconds(seconds) : null,
             DamagedFiles = backup.TryGetProperty("error-list", out JsonElement files) && files.ValueKind == JsonValueKind.Array
                 ? [.. files.EnumerateArray().Select(static file => file.GetString()!)]

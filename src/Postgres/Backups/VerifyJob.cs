@@ -2,6 +2,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
@@ -41,8 +42,12 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
             if (problem == RestoredCopy.NoSpace) throw new IOException("the disk was about to fill up; free up space, or set backup.verify_directory");
             // An unreachable repository also looks like a missing file.
             await RequireRepositoryAsync();
-            return run with { Status = BackupStatus.Unrestorable, Detail = tool?.Mask(problem) ?? $"the cause is in the agent's log on {settings.Name}" };
+            return End(BackupVerdict.Unrestorable, tool?.Mask(problem) ?? $"the cause is in the agent's log on {settings.Name}");
         }
+        job.Begin("searching the copy for missing relation files");
+        RelationFiles files = await RelationFiles.CheckAsync(
+            database => LocalServer.InPrivate(copy.Note!.Sockets, settings with { Database = database }), settings.Database, cancellation);
+        if (files.Damage is { } missing) return End(BackupVerdict.Incomplete, $"the restored copy lacks {missing}");
         string result = $"restored {(plan.Backups is [var used] ? used.Label + " " : "")}and replayed to {run.Target} in {TimeText.Span(BootClock.NowMs - startedMs)}";
         if (await copy.LastTransactionAsync(copy.Note!, cancellation) is { Length: > 0 } last) result += $"; the last transaction is from {last}";
         if (backup.VerifyCommand is { } check)
@@ -51,7 +56,14 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
             await job.RunCommandAsync("backup.verify_command", check, job.Connection(new(copy.Note!.Sockets, settings.Port), copy.DataDir),
                 ProgressLimit.OfCommand("backup.verify_command", null), cancellation);
         }
-        return run with { Status = BackupStatus.Succeeded, Detail = result };
+        return End(BackupVerdict.Complete, result + files.Remark);
+
+        BackupRun End(BackupVerdict verdict, string detail) => run with
+        {
+            Status = verdict == BackupVerdict.Complete ? BackupStatus.Succeeded : BackupStatus.Unrestorable,
+            Detail = detail,
+            Finding = plan.Backups is [var verified] ? new(verified.Label, verdict) : null,
+        };
 
         async Task<IReadOnlyList<StoredBackup>> RequireRepositoryAsync()
         {

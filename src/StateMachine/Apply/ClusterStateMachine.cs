@@ -104,7 +104,7 @@ public static partial class ClusterStateMachine
         CommandTag.IssueJoinToken => JoinTokenRules.Issue(context, (IssueJoinToken)c),
         CommandTag.UseJoinToken => JoinTokenRules.Use(context, (UseJoinToken)c),
         CommandTag.SetArchiveState => SetArchive(context, (SetArchiveState)c),
-        CommandTag.RecordBackup => BackupHandlers.Record(context, (RecordBackup)c),
+        CommandTag.RecordBackup or CommandTag.RecordBackupWithFinding => BackupHandlers.Record(context, (RecordBackup)c),
         CommandTag.ReportWitness => RecordWitness(context, (ReportWitness)c),
         CommandTag.SetProxy => ProxyHandlers.Set(context, (SetProxy)c),
         CommandTag.RemoveProxy => ProxyHandlers.Remove(context, (RemoveProxy)c),

@@ -27,7 +27,8 @@ public static class BackupHealth
     [
         .. OfRecord(state, unixMs),
         .. Reported(state).Where(static problem =>
-            problem.Code is ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum or ProblemCodes.BackupInherited),
+            problem.Code is ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum or ProblemCodes.BackupInherited
+                or ProblemCodes.BackupIncomplete or ProblemCodes.BackupLost or ProblemCodes.BackupExpiryFailed),
     ];
 
     /// <summary>The problems that follow from the Raft log alone.</summary>

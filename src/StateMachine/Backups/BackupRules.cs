@@ -84,9 +84,10 @@ public static class BackupRules
         areExtra.Reverse().Index().Aggregate(retention, static (kept, backup) => backup.Item && backup.Index < kept ? kept + 1 : kept);
 
     /// <summary>Whether a replica that starts from the newest backup is intact, and can reach the primary.</summary>
-    public static bool CanCloneFromBackup(ClusterState state) => state is { Backups.FullDue: null, IsStandbyCluster: false }
+    public static bool CanCloneFromBackup(ClusterState state) => state is { Backups: { FullDue: null } backups, IsStandbyCluster: false }
+        && !DamageRules.IsNewestDamaged(backups)
         && BackupHealth.Reported(state).All(static problem =>
-            problem.Code is not (ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum));
+            problem.Code is not (ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum or ProblemCodes.BackupIncomplete));
 
     /// <summary>Whether an archive or restore command transfers no file.</summary>
     public static bool IsPlaceholder(string? command) =>

@@ -97,7 +97,8 @@ public sealed record BackupTracker
     {
         long version = seen.State.Backups!.Version;
         if (seen.IsProposing || (version == Proposed?.Version && HasJustProposed(seen))) return this;
-        orders.Add(new BackupOrder.Propose(new(version, run with { Detail = Limits.Brief(run.Detail) }), killsLeftovers));
+        run = DamageRules.Recordable(run, seen.State) with { Detail = Limits.Brief(run.Detail) };
+        orders.Add(new BackupOrder.Propose(new(version, run), killsLeftovers));
         return this with { Proposed = (version, seen.NowMs) };
     }
 

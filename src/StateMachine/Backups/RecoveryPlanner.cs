@@ -26,6 +26,13 @@ public static class RecoveryPlanner
             : [.. rest.SkipWhile(static backup => !backup.IsFull)];
     }
 
+    /// <summary>
+    /// The candidates without those that lack relation files, unless no others remain. An older backup and the WAL
+    /// still have a file that the primary has lost.
+    /// </summary>
+    public static ImmutableArray<StoredBackup> PreferComplete(ImmutableArray<StoredBackup> candidates) =>
+        candidates.RemoveAll(static backup => backup.MissingFiles is not null) is [_, ..] complete ? complete : candidates;
+
     /// <summary>The newest backup that matches a request. Its archive is the input of <see cref="Plan"/>.</summary>
     public static StoredBackup? Newest(IEnumerable<StoredBackup> backups, RecoveryRequest request) =>
         Matching(backups, request).LastOrDefault();
@@ -77,7 +84,7 @@ public static class RecoveryPlanner
         }
         WalSet missing = Missing(candidates[0]);
         SegmentRange last = SegmentRange.Of(end.Timeline, end.End - 1);
-        return new RebuildPlan([.. candidates.TakeWhile(backup => Missing(backup) == missing)], path.Timeline, missing, last,
+        return new RebuildPlan(PreferComplete([.. candidates.TakeWhile(backup => Missing(backup) == missing)]), path.Timeline, missing, last,
         [
             .. UnreplayedWal(archive, request, missing, last),
             .. OtherBranches(archive, path, candidates[0]),

@@ -32,11 +32,41 @@ public static class RetentionRules
             : backup.Ended < rebuilt);
     }
 
-    /// <summary>If the newest backup has invalid page checksums: the last backup without any. Otherwise null.</summary>
-    public static StoredBackup? LastClean(IReadOnlyList<StoredBackup> backups) =>
-        backups is [.., { HasPageErrors: true }] ? backups.LastOrDefault(static backup => !backup.HasPageErrors) : null;
+    /// <summary>Plans an expiry.</summary>
+    /// <param name="settings">The current settings of the cluster.</param>
+    /// <param name="backups">All backups that the repository lists.</param>
+    /// <param name="lastGood">The result of <see cref="DamageRules.LastGood"/>.</param>
+    /// <param name="request">The operator's choices.</param>
+    /// <param name="now">The wall clock.</param>
+    public static ExpiryPlan Plan(
+        BackupSettings settings, IReadOnlyList<StoredBackup> backups, StoredBackup? lastGood, ExpiryRequest request, DateTimeOffset now)
+    {
+        StoredBackup? held = request.ReleasesClean ? null : lastGood;
+        if (request.Backup is { } label)
+        {
+            return new(BackupSettings.LargestRetention, KeepsAllWal: true)
+            {
+                Refusal = backups.All(backup => backup.Label != label)
+                    ? $"the repository has no backup {label}; 'patroni-raft backup list' shows the labels"
+                    : held is not null && (held.Label == label || held.FullLabel == label || held.References.Contains(label))
+                    ? $"that would delete the last good backup {held.Label}; take a new backup first, or add --release-clean"
+                    : null,
+            };
+        }
+        long kept = request.Keep ?? Configured(settings, backups, now);
+        if (held is null || held == backups[^1]) return new(kept, KeepsAllWal: settings.RetentionDays is not null);
 
-    /// <summary>The number of full backups to keep, so that a backup survives. It expires with its full backup.</summary>
-    public static long Including(StoredBackup kept, IEnumerable<StoredBackup> backups) =>
-        backups.SkipWhile(backup => backup != kept).Count(static backup => backup.IsFull) + (kept.IsFull ? 0 : 1);
+        // A backup expires with its full backup.
+        string[] newer = [.. backups.SkipWhile(backup => backup != held).Skip(1).Where(static backup => backup.IsFull).Select(static backup => backup.Label)];
+        return new(Math.Max(kept, newer.Length + 1), KeepsAllWal: true)
+        {
+            Held = held,
+            Notice = newer.Length < kept ? null
+                : $"the last good backup {held.Label} does not expire, because the newer backups are damaged or belong to an "
+                    + $"abandoned timeline; to delete those, run {string.Join(" and ", newer.Select(DeleteCommand))}",
+        };
+    }
+
+    /// <summary>The command that deletes one backup, for messages.</summary>
+    public static string DeleteCommand(string label) => $"'patroni-raft backup expire --backup {label}'";
 }

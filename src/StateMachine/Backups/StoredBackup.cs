@@ -40,6 +40,15 @@ public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Majo
     /// <summary>The files with invalid page checksums. Known only if this backup was asked for by its label.</summary>
     public IReadOnlyList<string> DamagedFiles { get; init; } = [];
 
+    /// <summary>The relation files that the primary lacked when the backup began, for messages; null if none are known.</summary>
+    public string? MissingFiles { get; init; }
+
+    /// <summary>The known damage of the data in the backup, as the predicate of a sentence; or null.</summary>
+    public string? Damage => MissingFiles is not null ? $"lacks {MissingFiles}" : HasPageErrors ? "has pages with invalid checksums" : null;
+
+    /// <summary>The label of its full backup, which is its own label for a full backup.</summary>
+    public string FullLabel => Label.Split('_')[0];
+
     /// <summary>The first WAL file that it needs.</summary>
     public SegmentRange First => SegmentRange.Parse(FirstSegment, SegmentBytes) ?? SegmentRange.Of(default, 0);
 

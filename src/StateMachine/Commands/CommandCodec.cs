@@ -172,6 +172,7 @@ public static class CommandCodec
         CommandTag.ReportPromotedWithHistory => ReportPromoted.ReadWithHistory(ref r),
         CommandTag.SetArchiveState => SetArchiveState.Read(ref r),
         CommandTag.RecordBackup => RecordBackup.Read(ref r),
+        CommandTag.RecordBackupWithFinding => RecordBackup.ReadWithFinding(ref r),
         CommandTag.ReportWitness => ReportWitness.Read(ref r),
         CommandTag.SetProxy => SetProxy.Read(ref r),
         CommandTag.RemoveProxy => RemoveProxy.Read(ref r),

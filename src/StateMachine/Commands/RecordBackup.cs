@@ -9,12 +9,22 @@ namespace Patroni.Raft.StateMachine.Commands;
 /// <param name="Run">The run. The state machine sets its times.</param>
 public sealed record RecordBackup(long ExpectedVersion, BackupRun Run) : Command
 {
-    internal override CommandTag Tag => CommandTag.RecordBackup;
+    internal override CommandTag Tag => Run.Finding is null ? CommandTag.RecordBackup : CommandTag.RecordBackupWithFinding;
 
-    internal override void Write(WireWriter w) => w.Int64(ExpectedVersion).Byte((byte)Run.Kind).Byte((byte)Run.Cause).Node(Run.Owner)
-        .Byte((byte)Run.Status).Int64(Run.Id).Text(Run.Detail).UInt64(Run.Target.Value).Text(Run.Segment);
+    internal override void Write(WireWriter w)
+    {
+        w.Int64(ExpectedVersion).Byte((byte)Run.Kind).Byte((byte)Run.Cause).Node(Run.Owner)
+            .Byte((byte)Run.Status).Int64(Run.Id).Text(Run.Detail).UInt64(Run.Target.Value).Text(Run.Segment);
+        if (Run.Finding is { } finding) w.Text(finding.Label).Byte((byte)finding.Verdict);
+    }
 
     internal static RecordBackup Read(ref WireReader r) => new(r.Int64(),
         new(r.Enum<BackupKind>(), r.Enum<BackupCause>(), r.Node(), r.Enum<BackupStatus>())
         { Id = r.Int64(), Detail = r.Text(), Target = new(r.UInt64()), Segment = r.Text() });
+
+    internal static RecordBackup ReadWithFinding(ref WireReader r)
+    {
+        RecordBackup command = Read(ref r);
+        return command with { Run = command.Run with { Finding = new(r.Text(), r.Enum<BackupVerdict>()) } };
+    }
 }

@@ -55,6 +55,24 @@ public enum BackupStatus
     Cancelled,
 }
 
+/// <summary>What a run has found out about a stored backup.</summary>
+public enum BackupVerdict
+{
+    /// <summary>No relation file is missing.</summary>
+    Complete,
+    /// <summary>A relation file or the directory of a database is missing.</summary>
+    Incomplete,
+    /// <summary>The restore or the recovery has failed.</summary>
+    Unrestorable,
+    /// <summary>The backup has pages with invalid checksums.</summary>
+    InvalidPages,
+}
+
+/// <summary>The verdict about one backup in the cluster's repository.</summary>
+/// <param name="Label">pgBackRest's name for the backup.</param>
+/// <param name="Verdict">The verdict.</param>
+public sealed record BackupFinding(string Label, BackupVerdict Verdict);
+
 /// <summary>A backup or a verification. Only its owner works on it.</summary>
 public sealed record BackupRun(BackupKind Kind, BackupCause Cause, NodeName Owner, BackupStatus Status)
 {
@@ -75,6 +93,9 @@ public sealed record BackupRun(BackupKind Kind, BackupCause Cause, NodeName Owne
 
     /// <summary>The last WAL segment that the verification needs.</summary>
     public string Segment { get; init; } = "";
+
+    /// <summary>The verdict of a run that has ended, or null. From <see cref="FeatureLevels.BackupFindingsLevel"/> on.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] public BackupFinding? Finding { get; init; }
 
     /// <summary>Whether the run has yet to end.</summary>
     [JsonIgnore] public bool IsOpen => Status is BackupStatus.Requested or BackupStatus.Running;
@@ -110,6 +131,9 @@ public sealed record BackupRun(BackupKind Kind, BackupCause Cause, NodeName Owne
 /// <param name="FullDueIndex">The Raft log index of that cause. Only a full backup that starts later ends it.</param>
 public sealed record BackupState(long Version, long SinceUnixMs, ImmutableArray<BackupRun> Runs, BackupCause? FullDue, long FullDueIndex)
 {
+    /// <summary>The findings that <see cref="Backups.DamageRules"/> needs, oldest first; null if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] public ImmutableArray<BackupFinding>? Findings { get; init; }
+
     /// <summary>The open run, or null.</summary>
     [JsonIgnore] public BackupRun? Open => Runs is [.., { IsOpen: true } run] ? run : null;
 

@@ -33,12 +33,18 @@ public static class ProblemCodes
     public const string BootstrapEdited = "config.bootstrap-edited";
     /// <summary>The newest backup has pages with invalid checksums.</summary>
     public const string BackupChecksum = "backup.checksum";
+    /// <summary>Old backups could not be deleted.</summary>
+    public const string BackupExpiryFailed = "backup.expiry-failed";
     /// <summary>The last backup failed.</summary>
     public const string BackupFailed = "backup.failed";
     /// <summary>The newest backup or its WAL is incomplete.</summary>
     public const string BackupGap = "backup.gap";
+    /// <summary>The newest backup lacks relation files.</summary>
+    public const string BackupIncomplete = "backup.incomplete";
     /// <summary>The retention is exceeded, because the repository has backups of the original of a rebuilt cluster.</summary>
     public const string BackupInherited = "backup.inherited";
+    /// <summary>Files of a stored backup were deleted or truncated.</summary>
+    public const string BackupLost = "backup.lost";
     /// <summary>There is no backup since the setup, an upgrade or a restore.</summary>
     public const string BackupMissing = "backup.missing";
     /// <summary>A production cluster takes no backups.</summary>

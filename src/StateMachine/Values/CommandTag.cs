@@ -29,4 +29,5 @@ internal enum CommandTag : byte
     ReportWitness = 176, SetProxy, RemoveProxy,
     // Kinds of feature level 10.
     RecordConnection = 192, AnswerConnection, ReportWalGap, StandWithoutLaterWal,
+    RecordBackupWithFinding = 208,
 }

@@ -116,6 +116,9 @@ public static class FeatureLevels
     /// <summary>The feature level from which a member with a full disk keeps its WAL backlog, and an operator can discard unarchived WAL.</summary>
     public const int FullDiskLevel = 9;
 
+    /// <summary>The feature level from which the log remembers damaged backups, also after a change of the repository's options.</summary>
+    public const int BackupFindingsLevel = 10;
+
     /// <summary>
     /// The feature level from which the primary checks who confirms commits, and a winner checks its WAL files.
     /// </summary>

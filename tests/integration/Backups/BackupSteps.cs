@@ -52,6 +52,10 @@ internal static class BackupSteps
 
     public static string Stored(string repository, string segment) => Directory.GetFiles(repository, segment + "-*", SearchOption.AllDirectories).Single();
 
+    /// <summary>The labels of the full backups in a directory repository, oldest first.</summary>
+    public static string[] FullBackups(string repository) =>
+        [.. Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*F").Select(static path => Path.GetFileName(path)).Order()];
+
     public static void FlipBit(string path, int offset)
     {
         using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);

@@ -36,6 +36,8 @@ public sealed class DamagedRepositoryTests
         await Shell.MustAsync("truncate", "--size=-1", Path.Combine(repository, "backup/main/latest/bundle/1"));
         Assert.Contains("truncated", await cluster.WarningsAsync(a));
         await a.SucceedsAsync("full", "gap");
+        Assert.Contains("[backup.lost]", await cluster.WarningsAsync(a));
+        await cluster.BackupAsync(a, "expire", "--backup", BackupSteps.FullBackups(repository)[^2], "--force");
 
         // The WAL names the live directory of this tablespace.
         await a.SqlAsync($"CREATE TABLESPACE space LOCATION '{space}'");

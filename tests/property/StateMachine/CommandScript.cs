@@ -189,7 +189,12 @@ public sealed class ScriptPlayer
 
     private Command OfBackup() => State.Backups is not { } backups ? new PatchConfig("""{"backup": {"command": "tool"}}""", 0)
         : new RecordBackup(AnyVersion(backups.Version),
-            new((BackupKind)Pick(4), BackupCause.Operator, AnyNode, (BackupStatus)Pick(7)) { Id = backups.Open?.Id ?? 0, Target = new((ulong)Pick(2)) });
+            new((BackupKind)Pick(4), BackupCause.Operator, AnyNode, (BackupStatus)Pick(7))
+            {
+                Id = backups.Open?.Id ?? 0,
+                Target = new((ulong)Pick(2)),
+                Finding = Pick(2) == 0 ? null : new($"{Pick(3)}F", (BackupVerdict)Pick(4)),
+            });
 
     private SetArchiveState OfArchive() => new(AnyVersion(State.Archive?.Version ?? 0), Rarely ? null : new(77, 1 << 24, new(2),
         [new(new(new(1), 3, 4 + Pick(3)), null, true), new(new(new(2), 9, SegmentRange.OpenEnd), AnyNode, false)], [new(new(1), 1, 3)], 0));

@@ -193,14 +193,14 @@ public sealed class RecoveryPlannerTests
     }
 
     [Fact]
-    public void The_last_clean_backup_is_kept_with_its_full_backup()
+    public void A_backup_that_lacks_relation_files_is_used_only_without_an_alternative()
     {
-        Backup("D1", 1, 3, 2);
-        Assert.Null(RetentionRules.LastClean(backups));
-        foreach (string label in new[] { "D2", "F2", "F3" }) backups.Add(backups[0] with { Label = label, IsFull = label[0] == 'F', HasPageErrors = true });
+        Backup("F2", 1, 5, 5);
+        backups[1] = backups[1] with { MissingFiles = "base/16384" };
+        Assert.Equal(("F1 on 1", "F2 on 1"), (Plan(), Plan(new(Backup: "F2"))));
 
-        StoredBackup clean = RetentionRules.LastClean(backups)!;
-        Assert.Equal(("D1", 3), (clean.Label, RetentionRules.Including(clean, backups)));
+        archive = archive with { Segments = archive.Segments - new WalSet(SegmentRange.Of(new(1), 3)) };
+        Assert.Equal("F2 on 1", Plan());
     }
 
     private static DateTimeOffset At(int minute) => Midnight.AddMinutes(minute);

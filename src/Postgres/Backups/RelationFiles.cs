@@ -1,0 +1,100 @@
+using Npgsql;
+using Patroni.Raft.Postgres.Inventory;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Backups;
+
+/// <summary>
+/// The result of a search for relations without a main file. PostgreSQL notices such a loss only when a query needs the
+/// file, and a backup copies the files that exist. No relation is read or locked.
+/// </summary>
+/// <param name="Missing">The missing files and directories, for messages.</param>
+/// <param name="NotChecked">The databases that could not be searched, each with the cause.</param>
+internal sealed record RelationFiles(IReadOnlyList<string> Missing, IReadOnlyList<string> NotChecked)
+{
+    private const int MostNames = 5;
+
+    /// <summary>
+    /// The databases with their directories. A connection limit of -2 marks a database whose DROP DATABASE has begun.
+    /// </summary>
+    internal const string Databases = $"""
+        SELECT datname::text AS name, datallowconn AS is_open, datconnlimit <> -2 AS is_valid,
+          CASE dattablespace WHEN 1663 THEN 'base' ELSE 'pg_tblspc/' || dattablespace || {VersionDirectory} END || '/' || oid AS path
+        FROM pg_database
+        """;
+
+    /// <summary>The directory of this server's version inside a tablespace, with a leading slash.</summary>
+    internal const string VersionDirectory = """
+        (SELECT '/PG_' || current_setting('server_version_num')::int / 10000 || '_' || catalog_version_no FROM pg_control_system())
+        """;
+
+    // No login is possible without these two files.
+    private const string Directories = $"""
+        SELECT name, coalesce((
+          SELECT min(path || file) FROM unnest(ARRAY['', '/PG_VERSION', '/pg_filenode.map']) file
+          WHERE (pg_stat_file(path || file, true)).size IS NULL), '')
+        FROM ({Databases}) d WHERE is_open AND is_valid ORDER BY 1
+        """;
+
+    // A table access method other than heap may keep its data elsewhere.
+    private const string Relations = """
+        SELECT path || CASE WHEN relisshared THEN '' ELSE format(' (%s in the database %I)', oid::regclass, current_database()) END
+        FROM pg_class, pg_relation_filepath(oid) path
+        WHERE relpersistence = 'p' AND (relkind IN ('i', 'S') OR relam = 2)
+          AND path IS NOT NULL AND (pg_stat_file(path, true)).size IS NULL
+        """;
+
+    /// <summary>The first few missing files, or null.</summary>
+    public string? Damage => Missing.Count == 0 ? null : Brief(Missing);
+
+    /// <summary>The end of a run's description if a database was not checked. Otherwise empty.</summary>
+    public string Remark => NotChecked.Count == 0 ? "" : $"; not checked for missing files: {Brief(NotChecked)}";
+
+    /// <summary>Searches all valid databases that allow connections.</summary>
+    /// <param name="serverOf">The server, for the name of a database.</param>
+    /// <param name="first">The database in which the others are looked up.</param>
+    /// <param name="cancellation">Ends the search.</param>
+    /// <exception cref="NpgsqlException">The databases cannot be listed.</exception>
+    public static async Task<RelationFiles> CheckAsync(Func<string, LocalServer> serverOf, string first, CancellationToken cancellation)
+    {
+        RelationFiles found = await SearchAsync(serverOf, first, cancellation);
+        if (found.Missing.Count == 0) return found;
+        // On a primary, a relation can be dropped or rewritten during a search.
+        RelationFiles again = await SearchAsync(serverOf, first, cancellation);
+        return again with { Missing = [.. again.Missing.Intersect(found.Missing)] };
+    }
+
+    private static async Task<RelationFiles> SearchAsync(Func<string, LocalServer> serverOf, string first, CancellationToken cancellation)
+    {
+        List<string> missing = [], notChecked = [];
+        foreach (string[] row in await QueryAsync(first, Directories))
+        {
+            (string database, string absent) = (row[0], row[1]);
+            try
+            {
+                if (absent.Length > 0) missing.Add($"{absent} (the database {database})");
+                else missing.AddRange((await QueryAsync(database, Relations)).Select(static relation => relation[0]));
+            }
+            // A missing library has the same code, but only the storage manager opens the files of the catalogs.
+            catch (PostgresException error) when (error is { SqlState: PostgresErrorCodes.UndefinedFile, File: "md.c" })
+            {
+                missing.Add($"a catalog of the database {database} ({error.MessageText})");
+            }
+            catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
+            {
+                notChecked.Add($"the database {database} ({ErrorText.Of(error)})");
+            }
+        }
+        return new([.. missing.Distinct()], notChecked);
+
+        async Task<List<string[]>> QueryAsync(string database, string sql)
+        {
+            await using LocalServer server = serverOf(database);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            return await InventoryReader.RowsAsync(connection, sql, cancellation);
+        }
+    }
+
+    private static string Brief(IReadOnlyList<string> items) =>
+        string.Join(", ", items.Take(MostNames)) + (items.Count > MostNames ? $" and {items.Count - MostNames} more" : "");
+}

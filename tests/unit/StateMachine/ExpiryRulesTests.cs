@@ -1,0 +1,126 @@
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>Which backup an expiry must keep, after the runs that the Raft log has recorded.</summary>
+public sealed class ExpiryRulesTests
+{
+    private readonly TestCluster cluster = TestCluster.Led("a", "b", "c").Upgraded();
+    private readonly List<StoredBackup> stored = [];
+
+    public ExpiryRulesTests()
+    {
+        cluster.Accept(new PatchConfig("""{"backup": {"repository": "/r#1", "retention": 1}}""", 0));
+        Take("1F");
+    }
+
+    private BackupState Backups => cluster.State.Backups!;
+
+    [Theory]
+    [InlineData(BackupStatus.Succeeded, BackupVerdict.Complete, 1)]
+    [InlineData(BackupStatus.Failed, null, 1)]
+    [InlineData(BackupStatus.Unrestorable, BackupVerdict.Unrestorable, 2)]
+    [InlineData(BackupStatus.Unrestorable, BackupVerdict.Incomplete, 2)]
+    public void Only_known_damage_keeps_an_older_backup(BackupStatus status, BackupVerdict? verdict, int kept)
+    {
+        Take("2F");
+        Assert.Equal(1, Plan(new()).Kept);
+        Record(BackupKind.Verify, status, "2F", verdict);
+
+        Assert.Equal((kept, kept, 1), (Plan(new()).Kept, Plan(new(Keep: 1)).Kept, Plan(new(ReleasesClean: true)).Kept));
+        Assert.Equal(kept > 1, Plan(new()).Notice?.Contains("backup expire --backup 2F") == true);
+        Assert.Null(Plan(new(Keep: 2)).Notice);
+    }
+
+    [Fact]
+    public void An_unrestorable_differential_backup_discredits_its_full_backup_until_a_new_one_exists()
+    {
+        Take("2F");
+        Take("2F_3D");
+        Record(BackupKind.Verify, BackupStatus.Unrestorable, "2F_3D", BackupVerdict.Unrestorable);
+        Assert.Equal("1F", Plan(new()).Held?.Label);
+
+        Take("4F");
+        Assert.Equal(new(1, KeepsAllWal: false), Plan(new()));
+    }
+
+    [Fact]
+    public void Missing_files_affect_all_later_backups_until_a_check_finds_them_again()
+    {
+        Take("2F");
+        Record(BackupKind.Verify, BackupStatus.Unrestorable, "2F", BackupVerdict.Incomplete);
+        Assert.Equal(BackupCause.Gap, Backups.FullDue);
+        Take("3F", verdict: null);
+        for (int count = 0; count < 200; count++) Record(BackupKind.Verify, BackupStatus.Unrestorable, "3F", BackupVerdict.Incomplete);
+
+        Assert.Equal((3, "1F"), (Plan(new()).Kept, Plan(new()).Held?.Label));
+        Assert.Equal((null, false), (Backups.FullDue, BackupRules.CanCloneFromBackup(cluster.State)));
+        Assert.Equal([new("2F", BackupVerdict.Incomplete)], SnapshotCodec.Decode(SnapshotCodec.Encode(cluster.State)).Backups!.Findings!.Value.ToArray());
+
+        Take("4F");
+        Assert.Equal((1, true), (Plan(new()).Kept, BackupRules.CanCloneFromBackup(cluster.State)));
+        stored.RemoveAt(3);
+        Assert.Equal("1F", Plan(new()).Held?.Label);
+    }
+
+    [Fact]
+    public void The_last_backup_without_invalid_pages_is_kept_with_its_full_backup_and_its_WAL()
+    {
+        Take("1F_2D");
+        foreach (string label in new[] { "1F_3D", "4F", "5F" }) Take(label, BackupVerdict.InvalidPages);
+
+        Assert.Equal((3, true, "1F_2D"), (Plan(new()).Kept, Plan(new()).KeepsAllWal, Plan(new()).Held?.Label));
+        Assert.False(BackupRules.CanCloneFromBackup(cluster.State));
+    }
+
+    [Fact]
+    public void The_last_good_backup_has_its_files_and_leads_to_the_primary()
+    {
+        Take("2F");
+        Take("3F");
+
+        Assert.Equal("1F", DamageRules.LastGood(stored, [stored[0]], null)?.Label);
+        Assert.Equal("2F", DamageRules.LastGood(stored[..2], [], null)?.Label);
+    }
+
+    [Theory]
+    [InlineData("3F", false, false)]
+    [InlineData("1F_2D", false, true)]
+    [InlineData("1F", false, true)]
+    [InlineData("1F", true, false)]
+    [InlineData("", true, true)]
+    public void A_single_backup_is_deleted_unless_the_last_good_backup_needs_it(string label, bool releases, bool isRefused)
+    {
+        Take("1F_2D");
+        Take("3F", BackupVerdict.Incomplete);
+
+        Assert.Equal(isRefused, Plan(new(ReleasesClean: releases, Backup: label)).Refusal is not null);
+    }
+
+    [Fact]
+    public void Members_of_version_0_5_get_no_finding()
+    {
+        var run = new BackupRun(BackupKind.Verify, default, new("a"), BackupStatus.Unrestorable) { Finding = new("1F", BackupVerdict.Incomplete) };
+
+        Assert.Null(DamageRules.Recordable(run, cluster.State with { FeatureLevel = FeatureLevels.BackupFindingsLevel - 1 }).Finding);
+        Assert.Equal(run, DamageRules.Recordable(run, cluster.State));
+    }
+
+    private ExpiryPlan Plan(ExpiryRequest request) => RetentionRules.Plan(cluster.State.Settings.Backup, stored,
+        DamageRules.LastGood(stored, Enumerable.Reverse(stored), Backups.Findings), request, DateTimeOffset.UnixEpoch);
+
+    private void Take(string label, BackupVerdict? verdict = BackupVerdict.Complete)
+    {
+        bool isFull = label.EndsWith('F');
+        stored.Add(new(label, 1, 15, "15-1", "", default, 0, verdict == BackupVerdict.InvalidPages, 1 << 24, null) { IsFull = isFull });
+        Record(isFull ? BackupKind.Full : BackupKind.Diff, BackupStatus.Succeeded, label, verdict);
+    }
+
+    private void Record(BackupKind kind, BackupStatus status, string label, BackupVerdict? verdict) => cluster.Accept(new RecordBackup(
+        Backups.Version, new(kind, BackupCause.Operator, new("a"), status) { Finding = verdict is { } known ? new(label, known) : null }));
+}
