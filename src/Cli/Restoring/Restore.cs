@@ -59,27 +59,9 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException(refusal);
         }
 
-        var ends = await TimelineEnds.ReadAsync(cluster, cancellation);
-        var (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, Timeline, ends, cancellation));
-        if (plan is null)
-        {
-            throw new CliException(unplanned!);
-        }
-
-        if (repository is not null)
-        {
-            RepositorySurvey survey = await AskPostgresAsync(() =>
-                RepositorySurvey.TakeAsync(settings, new(repository), isCheck ? SurveyDepth.Everything : SurveyDepth.Backups, cancellation));
-            // The primary's history lacks a timeline if a later restore went back beyond its beginning.
-            if (Timeline is null && survey.AbandonedAt(target.Time) is { } abandoned)
-            {
-                (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, abandoned, ends, cancellation));
-            }
-
-            plan = ChooseBackups(survey.Present, plan ?? throw new CliException(unplanned!));
-            if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
-        }
-
+        RecoveryPlan plan = repository is null
+            ? await PlanForCommandAsync(target, cancellation)
+            : await PlanFromRepositoryAsync(repository, target, isCheck, cancellation);
         terminal.Output.WriteLine(
             $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, "
             + $"using {(repository is null ? "bootstrap." + method.Name : $"the backup {plan.Backups[0].Label} in {repository.Location}")}.");
@@ -279,13 +261,39 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             : view;
     }
 
+    private async Task<RecoveryPlan> PlanForCommandAsync(RecoveryTarget target, CancellationToken cancellation)
+    {
+        var ends = await TimelineEnds.ReadAsync(cluster, cancellation);
+        var (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, Timeline, ends, cancellation));
+        return plan ?? throw new CliException(unplanned!);
+    }
+
+    /// <summary>Chooses the timeline and the backups by the rules that also give the recovery window.</summary>
+    private async Task<RecoveryPlan> PlanFromRepositoryAsync(
+        BackupRepository repository, RecoveryTarget target, bool isCheck, CancellationToken cancellation)
+    {
+        SurveyDepth depth = isCheck ? SurveyDepth.Everything : SurveyDepth.Backups;
+        RepositorySurvey survey = await AskPostgresAsync(() => RepositorySurvey.TakeAsync(settings, new(repository), depth, cancellation));
+        RecoveryPath path = Timeline is not { } chosen ? survey.PathAt(target.Time)
+            : survey.PathTo(chosen) ?? throw new CliException($"Neither the primary nor the archive has the history of timeline {chosen}. "
+                + "Choose one of the timelines that 'patroni-raft history' shows.");
+        RecoveryPlan plan = ChooseBackups(survey.Present, new(target, path));
+        if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
+        if (Timeline is null && survey.Archive is { } archive)
+        {
+            foreach (string other in RecoveryPlanner.OtherBranches(archive, path, plan.Backups[0]))
+                terminal.Error.WriteLine($"Note: The restore leaves out {other}. To restore those instead, use --timeline.");
+        }
+        return plan;
+    }
+
     /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>
     private RecoveryPlan ChooseBackups(IReadOnlyList<StoredBackup> stored, RecoveryPlan plan)
     {
         var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup);
         if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
         plan = plan with { Backups = RecoveryPlanner.PreferComplete(copy.CandidatesIn(stored, plan, request)) };
-        if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.History.Timeline).Message);
+        if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.Path.Timeline).Message);
         if (plan.Backups[0].Damage is { } damage)
             terminal.Error.WriteLine($"Warning: The backup {plan.Backups[0].Label} {damage}. To start from an older backup, use --backup.");
         return plan;

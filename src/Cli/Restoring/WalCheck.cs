@@ -24,7 +24,7 @@ internal static class WalCheck
             terminal.Error.WriteLine("Warning: The WAL was not checked, because only a recovery can find a restore point.");
             return;
         }
-        RecoveryPath path = HistoryMarks.PathOf(plan.History, archive.SegmentBytes);
+        RecoveryPath path = plan.Path;
         SegmentRange missing = (path.Needed(backup.First.First, archive.SegmentBytes) - archive.Segments).Ranges[0];
         // The restore begins by archiving the primary's remaining WAL.
         string name = missing.Name(archive.SegmentBytes), status = Path.Combine(settings.DataDir, "pg_wal", "archive_status", name);

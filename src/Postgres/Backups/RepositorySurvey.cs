@@ -54,10 +54,11 @@ public sealed record RepositorySurvey(
             : "the repository has backups of the cluster from which this one was built; "
                 + "if that cluster is gone, run 'patroni-raft edit-config --set backup.expire_inherited=true'";
 
-    /// <summary>The timeline to follow for a time, if the primary's history lacks that timeline. Otherwise null.</summary>
-    public TimelineId? AbandonedAt(DateTimeOffset? time) => Archive is null ? null
-        : RecoveryWindow.Periods(Own.Reverse(), Archive, Path).Skip(1)
-            .FirstOrDefault(period => period.Start <= time && time < period.End && !Path.Has(period.Path.Timeline))?.Path.Timeline;
+    /// <summary>The path on which the recovery window has a time; without a time, the history of the primary.</summary>
+    public RecoveryPath PathAt(DateTimeOffset? time) => Archive is null ? Path : RecoveryWindow.PathAt(time, Present, Archive, Path);
+
+    /// <summary>The path to a timeline; null if neither the primary nor the archive has its history.</summary>
+    public RecoveryPath? PathTo(TimelineId timeline) => Path.Has(timeline) ? Path.UpTo(timeline) : Archive?.Paths.GetValueOrDefault(timeline);
 
     /// <summary>Reads the repository.</summary>
     /// <param name="settings">A running primary.</param>

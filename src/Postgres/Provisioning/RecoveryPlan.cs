@@ -1,20 +1,20 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 
 /// <summary>The timeline that a point-in-time recovery follows, and the backups that it can start from.</summary>
 /// <param name="Target">Where recovery stops.</param>
-/// <param name="History">The timeline to follow, with its ancestors.</param>
-public sealed record RecoveryPlan(RecoveryTarget Target, TimelineHistory History)
+/// <param name="Path">The timeline to follow, with its ancestors.</param>
+public sealed record RecoveryPlan(RecoveryTarget Target, RecoveryPath Path)
 {
     /// <summary>The reason that a history file gives for the promotion of a standby. Any other reason marks a point-in-time recovery.</summary>
     internal const string PromotionReason = "no recovery target specified";
 
-    /// <summary>The failovers and switchovers of <see cref="History"/> that happened after the target time, oldest first.</summary>
-    public ImmutableArray<TimelineSwitch> LaterFailovers { get; init; } = [];
+    /// <summary>For a user's command: the failovers and switchovers of <see cref="Path"/> after the target time, oldest first.</summary>
+    public ImmutableArray<TimelineFork> LaterFailovers { get; init; } = [];
 
     /// <summary>The WAL that the primary archived for this restore; null when it archives nothing.</summary>
     public ArchivedWal? Archived { get; init; }
@@ -37,27 +37,25 @@ public sealed record RecoveryPlan(RecoveryTarget Target, TimelineHistory History
     }
 
     /// <summary>
-    /// Chooses the timeline. For a time, that is the timeline that was in use then. Recovery follows the failovers after that time, because the last segment
-    /// before a failover is archived only on the new timeline. It never follows a later restore, whose timeline lacks what that restore discarded.
+    /// Chooses the timeline for a user's command, whose archive cannot be listed. For a time, that is the timeline that
+    /// was in use then. Recovery follows the failovers after that time, because the last segment before a failover is
+    /// archived only on the new timeline. It never follows a later restore, whose timeline lacks what that restore discarded.
     /// </summary>
     /// <param name="target">Where recovery stops.</param>
     /// <param name="current">The cluster's timeline.</param>
     /// <param name="endOf">When the cluster left an ancestor of that timeline.</param>
-    public static RecoveryPlan For(RecoveryTarget target, TimelineHistory current, Func<TimelineId, DateTimeOffset> endOf)
+    public static RecoveryPlan For(RecoveryTarget target, RecoveryPath current, Func<TimelineId, DateTimeOffset> endOf)
     {
         if (target.Time is not { } time) return new(target, current);
-        TimelineSwitch[] later = [.. current.Ancestors.Reverse().TakeWhile(left => endOf(left.Timeline) > time).Reverse()];
-        ImmutableArray<TimelineSwitch> failovers = [.. later.TakeWhile(static left => left.Reason == PromotionReason)];
-        var plan = new RecoveryPlan(target, current) { LaterFailovers = failovers };
-        return failovers.Length == later.Length ? plan : plan.EndingWith(later[failovers.Length].Timeline);
+        TimelineBranch[] later = [.. current.Branches.Reverse().TakeWhile(branch => endOf(branch.Fork.Timeline) > time).Reverse()];
+        ImmutableArray<TimelineFork> failovers =
+            [.. later.TakeWhile(static branch => branch.Kind == BranchKind.Promotion).Select(static branch => branch.Fork)];
+        RecoveryPath path = failovers.Length == later.Length ? current : current.UpTo(later[failovers.Length].Fork.Timeline);
+        return new(target, path) { LaterFailovers = failovers };
     }
-
-    /// <summary>The same plan, but recovery stays on an ancestor timeline instead of leaving it.</summary>
-    internal RecoveryPlan EndingWith(TimelineId ancestor) =>
-        this with { History = new(ancestor, [.. History.Ancestors.TakeWhile(left => left.Timeline < ancestor)]) };
 
     /// <summary>Whether recovery can start from a backup whose checkpoint record is at this position.</summary>
     internal bool CanStartFrom(TimelineId timeline, Lsn checkpoint) =>
         // A restore may leave a timeline at a position before the one where that timeline began, so every later switch point is a limit.
-        History.EndOf(timeline) is not null && History.Ancestors.All(left => left.Timeline < timeline || checkpoint < left.SwitchPoint);
+        Path.Has(timeline) && Path.Forks.All(left => left.Timeline < timeline || checkpoint < left.SwitchLsn);
 }

@@ -51,7 +51,7 @@ public sealed partial class RestoredCopy
             if (plan.Backups.IsEmpty && rejected is { } last && time >= last.Time)
                 return $"{last.Why}. bootstrap.{method.Name} restored no earlier backup: its command must choose the backup by --target-time";
             string? problem = $"the backup of {RecoveryTarget.At(time)} (timeline {backup.CheckpointTimeline}, checkpoint {backup.CheckpointLocation}) is not "
-                + $"in the history of timeline {plan.History.Timeline}";
+                + $"in the history of timeline {plan.Path.Timeline}";
             if (plan.CanStartFrom(backup.CheckpointTimeline, backup.CheckpointLocation))
             {
                 problem = await RecoverBackupAsync(method, plan, backup, cancellation);
@@ -61,7 +61,7 @@ public sealed partial class RestoredCopy
             }
             if (plan.Backups.Length == 1) return problem;
             tell($"The backup of {RecoveryTarget.At(time)} cannot be recovered to {plan.Target} on timeline "
-                + $"{plan.History.Timeline}. Trying the backup before it ...");
+                + $"{plan.Path.Timeline}. Trying the backup before it ...");
             rejected = (problem, time);
             plan = plan with { BackupBefore = time, Backups = [.. plan.Backups.Skip(1)] };
         }

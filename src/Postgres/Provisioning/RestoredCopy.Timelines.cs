@@ -5,6 +5,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -12,7 +13,7 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <content>Reads what a <see cref="RecoveryPlan"/> needs from the history files, the backup and the archive.</content>
 public sealed partial class RestoredCopy
 {
-    /// <summary>Plans a recovery from the history files of the primary.</summary>
+    /// <summary>Plans a recovery from the history files of this node, without a survey of the repository.</summary>
     /// <param name="target">Where recovery stops.</param>
     /// <param name="chosen">The timeline that the operator selected; null to choose by the target.</param>
     /// <param name="ends">When the cluster left its earlier timelines, as far as the Raft log knows.</param>
@@ -27,7 +28,8 @@ public sealed partial class RestoredCopy
         if (text is null || TimelineHistory.Parse(timeline, text) is not { } history)
             return (null, $"the history of timeline {timeline} is unknown, because {FileOf(timeline)} is missing or damaged. Check the timeline number, or copy "
                 + "that file from the archive");
-        return (chosen is null ? RecoveryPlan.For(target, history, EndOf) : new(target, history), null);
+        RecoveryPath path = HistoryMarks.PathOf(history, (int)ParameterTranslation.SegmentBytesOf(inUse));
+        return (chosen is null ? RecoveryPlan.For(target, path, EndOf) : new(target, path), null);
 
         string FileOf(TimelineId id) => Path.Combine(inUse, WalName, TimelineHistory.FileName(id));
 
@@ -38,8 +40,7 @@ public sealed partial class RestoredCopy
 
     /// <summary>The backups of a repository from which a plan can start with this server's version, newest first.</summary>
     public ImmutableArray<StoredBackup> CandidatesIn(IEnumerable<StoredBackup> backups, RecoveryPlan plan, RecoveryRequest request) =>
-        RecoveryPlanner.Candidates(backups.Where(backup => WhyOtherVersion(backup.Major) is null),
-            HistoryMarks.PathOf(plan.History, (int)ParameterTranslation.SegmentBytesOf(inUse)), request);
+        RecoveryPlanner.Candidates(backups.Where(backup => WhyOtherVersion(backup.Major) is null), plan.Path, request);
 
     /// <summary>
     /// The timeline to follow. If the archive has a former primary's WAL beyond a later failover, that failover discarded WAL which may have been part of the
@@ -47,12 +48,12 @@ public sealed partial class RestoredCopy
     /// </summary>
     private async Task<TimelineId> ChooseTimelineAsync(RecoveryPlan plan, ControlData backup, string restoreCommand, CancellationToken cancellation)
     {
-        foreach (TimelineSwitch failover in plan.LaterFailovers.Where(left => left.Timeline >= backup.CheckpointTimeline))
+        foreach (TimelineFork failover in plan.LaterFailovers.Where(left => left.Timeline >= backup.CheckpointTimeline))
         {
-            string segment = Divergence.SegmentName(failover.Timeline, failover.SwitchPoint, backup.WalSegmentSizeBytes);
+            string segment = Divergence.SegmentName(failover.Timeline, failover.SwitchLsn, backup.WalSegmentSizeBytes);
             if (await RestoreCommand.CanFetchAsync(restoreCommand, segment, DataDir, cancellation)) return failover.Timeline;
         }
-        return plan.History.Timeline;
+        return plan.Path.Timeline;
     }
 
     /// <summary>

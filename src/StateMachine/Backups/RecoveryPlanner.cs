@@ -151,7 +151,8 @@ public static class RecoveryPlanner
         }
     }
 
-    private static IEnumerable<string> OtherBranches(ArchiveInventory archive, RecoveryPath path, StoredBackup backup)
+    /// <summary>Describes the archived WAL after a backup that is not on a path, such as the WAL that a failover has discarded.</summary>
+    public static IEnumerable<string> OtherBranches(ArchiveInventory archive, RecoveryPath path, StoredBackup backup)
     {
         WalSet followed = path.Needed(1, archive.SegmentBytes);
         return from last in archive.Ends

@@ -44,6 +44,12 @@ public static class RecoveryWindow
         yield return new(path, DateTimeOffset.MinValue, end);
     }
 
+    /// <summary>The path on which the window has a time. It is the current path if the recovery has no time as its target.</summary>
+    public static RecoveryPath PathAt(
+        DateTimeOffset? time, IEnumerable<StoredBackup> stored, ArchiveInventory archive, RecoveryPath current) =>
+        Periods([.. stored.Where(backup => backup.ArchiveId == archive.Id)], archive, current)
+            .First(period => !(period.Start > time)).Path;
+
     /// <summary>The WAL in which <see cref="Of"/> needs the last commits, oldest first.</summary>
     public static IEnumerable<ReplayableWal> Replayable(
         IEnumerable<StoredBackup> stored, ArchiveInventory archive, RecoveryPath current)

@@ -16,7 +16,7 @@ public sealed class RecoveryPlanTests
 
     private static DateTimeOffset At(double hour) => new DateTimeOffset(2026, 12, 23, 0, 0, 0, TimeSpan.Zero).AddHours(hour);
 
-    private static RecoveryPlan Plan(RecoveryTarget target) => RecoveryPlan.For(target, Current, static left => At(left.Value));
+    private static RecoveryPlan Plan(RecoveryTarget target) => RecoveryPlan.For(target, HistoryMarks.PathOf(Current, 1 << 24), static left => At(left.Value));
 
     [Theory]
     [InlineData(0.5, 2u, "1")]
@@ -26,7 +26,7 @@ public sealed class RecoveryPlanTests
     public void Recovery_to_a_time_follows_later_failovers_but_no_later_restore(double hour, uint timeline, string failovers)
     {
         RecoveryPlan plan = Plan(RecoveryTarget.At(At(hour)));
-        Assert.Equal((timeline, failovers), (plan.History.Timeline.Value, string.Join(' ', plan.LaterFailovers.Select(static left => left.Timeline))));
+        Assert.Equal((timeline, failovers), (plan.Path.Timeline.Value, string.Join(' ', plan.LaterFailovers.Select(static left => left.Timeline))));
     }
 
     [Theory]

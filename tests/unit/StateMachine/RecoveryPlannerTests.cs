@@ -146,6 +146,18 @@ public sealed class RecoveryPlannerTests
     }
 
     [Fact]
+    public void A_running_cluster_follows_the_path_on_which_the_window_has_the_time()
+    {
+        // The former primary has archived the segment of the switch point, and more.
+        Branch(2, parent: 1, segment: 7, minute: 11, Failover);
+        Wal(2, 7, 9, 20);
+        Branch(3, parent: 1, segment: 4, minute: 21, Accepted(21));
+        uint TimelineAt(DateTimeOffset? time) => RecoveryWindow.PathAt(time, backups, archive, archive.PathTo(new(3))).Timeline.Value;
+
+        Assert.Equal([2u, 2u, 3u, 3u], new DateTimeOffset?[] { At(10), At(20), At(21), null }.Select(TimelineAt));
+    }
+
+    [Fact]
     public void A_target_after_a_restore_follows_a_later_failover()
     {
         Backup("D1", 1, 8, 9);
