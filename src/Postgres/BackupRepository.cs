@@ -14,6 +14,9 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     /// <summary>The name of the program, and of its replica and restore methods.</summary>
     public const string Program = "pgbackrest";
 
+    /// <summary>The exit statuses of <see cref="IsDamage"/>.</summary>
+    internal static readonly int[] DamageStatuses = [26, 29, 42, 55, 95];
+
     /// <summary>The number under which members copy the options from each other. Positive numbers belong to major upgrades.</summary>
     public long FileNumber => (long)StableHash.Of(Encoding.UTF8.GetBytes(Name)) | long.MinValue;
 
@@ -57,7 +60,7 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     public static bool IsPlaceholder(string? command) => BackupRules.IsPlaceholder(command);
 
     /// <summary>Whether the exit status of a restore means a checksum, format, read, missing file or decryption error.</summary>
-    public static bool IsDamage(int? status) => status is 26 or 29 or 42 or 55 or 95;
+    public static bool IsDamage(int? status) => status is { } known && DamageStatuses.Contains(known);
 
     /// <summary>Restores a separate copy.</summary>
     /// <param name="purpose">A word for the kind of copy. Copies of different kinds can run at the same time.</param>
@@ -67,10 +70,11 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
         Command = $"/bin/sh {Quote(RestoreScript)}",
         MapTablespaces = true,
         Options = [new("spool", $"{Home}/{purpose}-spool")],
-        // The configuration file names the live data directory, and PostgreSQL runs the command in the copy.
-        RecoveryConf = ServerParameters.None.Add("restore_command",
-            $"{CommandFor(purpose).Replace("%", "%%")} --pg1-path=\"$PWD\" archive-get %f \"%p\""),
+        RecoveryConf = ServerParameters.None.Add("restore_command", RestoreCommandFor(purpose)),
     };
+
+    /// <summary>The <c>restore_command</c> of a copy. It runs in the copy, whereas the configuration file names the live data directory.</summary>
+    public string RestoreCommandFor(string purpose) => $"{CommandFor(purpose).Replace("%", "%%")} --pg1-path=\"$PWD\" archive-get %f \"%p\"";
 
     /// <summary>
     /// The command for a copy. With <c>archive-async</c>, a shared lock would make the copy and the live archiver wait

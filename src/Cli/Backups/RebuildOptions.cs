@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli.Parsing;
-using Patroni.Raft.Cli.Verbs;
+using Patroni.Raft.Cli.Restoring;
 using Patroni.Raft.Postgres;
 
 namespace Patroni.Raft.Cli.Backups;
@@ -13,6 +13,8 @@ internal sealed partial class RebuildOptions
     private readonly RepositoryOptions source = new("--from-repo", "Restore the data from a backup repository");
     private readonly Option<string?> to = new("--to")
     { Description = "With --from-repo: stop the recovery at this time (ISO 8601)", HelpName = "TIME" };
+    private readonly Option<string?> position = new("--to-lsn")
+    { Description = "With --from-repo: stop the recovery before this WAL position", HelpName = "LSN" };
     private readonly Option<bool> lossy = new("--accept-data-loss") { Description = "With --from-repo: stop at missing or damaged WAL" };
     private readonly Option<int?> timeline = Values.Integer("--timeline", "With --from-repo: recover along this timeline");
     private readonly Option<string?> backup = new("--backup") { Description = "With --from-repo: start from this backup", HelpName = "LABEL" };
@@ -22,7 +24,7 @@ internal sealed partial class RebuildOptions
     { Description = "With --from-repo: replace a PostgreSQL parameter of the backup. Can be repeated", HelpName = "NAME=VALUE" };
 
     /// <summary>The options that have no meaning without <c>--from-repo</c>.</summary>
-    public Option[] Related => [to, lossy, timeline, backup, scope, parameters];
+    public Option[] Related => [to, position, lossy, timeline, backup, scope, parameters];
 
     public void AddTo(Command command) => source.AddTo(command, Related);
 
@@ -32,11 +34,14 @@ internal sealed partial class RebuildOptions
         if (source.Read(parsed, terminal) is not { } repository) return null;
         if (parsed.GetValue(to) is not null && parsed.GetValue(lossy))
             throw new CliException("--accept-data-loss cannot be used with --to.", 2);
+        if (parsed.GetValue(position) is not null && (parsed.GetValue(to) is not null || parsed.GetValue(lossy)))
+            throw new CliException("--to-lsn cannot be used with --to or --accept-data-loss.", 2);
         if (Related.OfType<Option<string?>>().FirstOrDefault(option => parsed.GetValue(option)?.Trim() == "") is { } empty)
             throw new CliException($"Invalid value for '{empty.Name}': it is empty.", 2);
         if (parsed.GetValue(timeline) < 1) throw new CliException("--timeline must be at least 1.", 2);
-        return new(repository, ClusterVerb.Scheduled(parsed.GetValue(to)), parsed.GetValue(lossy))
+        return new(repository, TargetOptions.Time(parsed.GetValue(to), TimeZoneInfo.Local), parsed.GetValue(lossy))
         {
+            Position = TargetOptions.Position(parsed, position),
             Timeline = parsed.GetValue(timeline) is { } number ? new((uint)number) : null,
             Backup = parsed.GetValue(backup),
             Scope = parsed.GetValue(scope),

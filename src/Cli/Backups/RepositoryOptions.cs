@@ -49,7 +49,10 @@ internal sealed partial class RepositoryOptions(string name, string description)
         if (Location().Match(place) is not { Success: true } parts)
             throw new CliException($"{name} must be an absolute path, s3://BUCKET/PATH, azure://CONTAINER/PATH or gcs://BUCKET/PATH, without credentials.", 2);
         var options = new ToolOptions();
-        options.AddFile(ReadLines(parsed.GetValue(file), terminal));
+        string[] lines = ReadLines(parsed.GetValue(file), terminal);
+        if (parsed.GetValue(file) is not null && lines.All(static line => line.Length == 0))
+            terminal.Error.WriteLine("Warning: The file of --options-file is empty. If it should have credentials or a passphrase, check how it is generated.");
+        options.AddFile(lines);
         foreach (string option in given)
         {
             if (options.Add(option, "--option") is var added && PgBackRest.IsSecret(added))

@@ -104,7 +104,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         {
             problem = "The restore was interrupted";
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or DbException)
         {
             problem = $"The restore failed: {ErrorText.Of(e)}";
         }
@@ -147,6 +147,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         }
 
         note = copy.Note!;
+        foreach (string warning in await AskPostgresAsync(() => copy.FindDamageAsync(note, cancellation))) terminal.Error.WriteLine($"Warning: {warning}.");
         var last = await copy.LastTransactionAsync(note, cancellation);
         terminal.Output.WriteLine(
             $"The copy as of {note.Target} is "
@@ -290,7 +291,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>
     private RecoveryPlan ChooseBackups(IReadOnlyList<StoredBackup> stored, RecoveryPlan plan)
     {
-        var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup);
+        var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup) { Position = plan.Target.Position };
         if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
         plan = plan with { Backups = RecoveryPlanner.PreferComplete(copy.CandidatesIn(stored, plan, request)) };
         if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.Path.Timeline).Message);

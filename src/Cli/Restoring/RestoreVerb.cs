@@ -24,10 +24,11 @@ internal static class RestoreVerb
             Description =
             "Restore to a point created with pg_create_restore_point()", HelpName = "POINT"
         };
+        var position = new Option<string?>("--to-lsn") { Description = "Restore the WAL records that begin before this position", HelpName = "LSN" };
         var latest = new Option<bool>("--latest") { Description = "Restore to the end of the WAL archive" };
         var timeline = new Option<uint?>("--timeline")
         {
-            Description = "With --to or --to-name: recover along this timeline (default: chosen from the target)",
+            Description = "With --to, --to-name or --to-lsn: recover along this timeline (default: chosen from the target)",
             HelpName = "NUMBER",
             CustomParser = Values.WholeNumber<uint>("--timeline"),
         };
@@ -50,34 +51,38 @@ internal static class RestoreVerb
         var check = OperationDisplay.Check();
         check.Description = "With a target or --accept: check the preconditions, print the plan and change nothing";
         var command = new Command("restore", "Run a point-in-time recovery of the cluster, on the primary's machine")
-            { to, named, latest, timeline, before, backup, accept, cancel, method, name, force, check };
+            { to, named, position, latest, timeline, before, backup, accept, cancel, method, name, force, check };
         command.Validators.Add(result =>
         {
             int Given(params Option[] options) => options.Count(option => result.GetResult(option) is { Implicit: false });
-            if (Given(to, named, latest, accept, cancel) > 1)
+            if (Given(to, named, position, latest, accept, cancel) > 1)
             {
-                result.AddError("--to, --to-name, --latest, --accept and --cancel are mutually exclusive.");
+                result.AddError("--to, --to-name, --to-lsn, --latest, --accept and --cancel are mutually exclusive.");
             }
-            else if (Given(timeline) > Given(to, named))
+            else if (Given(timeline) > Given(to, named, position))
             {
-                result.AddError("--timeline requires --to or --to-name.");
+                result.AddError("--timeline requires --to, --to-name or --to-lsn.");
             }
-            else if (Given(before) > Given(to, named, latest))
+            else if (Given(before) > Given(to, named, position, latest))
             {
-                result.AddError("--backup-before requires --to, --to-name or --latest.");
+                result.AddError("--backup-before requires --to, --to-name, --to-lsn or --latest.");
             }
-            else if (Given(backup) > Given(to, named, latest))
+            else if (Given(backup) > Given(to, named, position, latest))
             {
-                result.AddError("--backup requires --to, --to-name or --latest.");
+                result.AddError("--backup requires --to, --to-name, --to-lsn or --latest.");
             }
-            else if (Given(check) > Given(to, named, latest, accept))
+            else if (Given(check) > Given(to, named, position, latest, accept))
             {
-                result.AddError("--check requires --to, --to-name, --latest or --accept.");
+                result.AddError("--check requires --to, --to-name, --to-lsn, --latest or --accept.");
             }
         });
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
+            var target = TargetOptions.Text(parsed, to) is { } time ? RecoveryTarget.At(Past(time))
+                : TargetOptions.Text(parsed, named) is { } point ? RecoveryTarget.Named(point)
+                : TargetOptions.Position(parsed, position) is { } lsn ? RecoveryTarget.AtPosition(lsn)
+                : parsed.GetValue(latest) ? RecoveryTarget.Latest : null;
             var request = client.Node(parsed, parsed.GetValue(name));
             var read = ConfigurationLoader.Load(request);
             var node = read.Configuration ?? throw new CliException(string.Join('\n', read.Problems));
@@ -88,11 +93,8 @@ internal static class RestoreVerb
                 IsForced = parsed.GetValue(force),
                 Timeline = parsed.GetValue(timeline) is { } number ? new(number) : null,
                 Backup = parsed.GetValue(backup),
-                BackupBefore = ClusterVerb.Scheduled(parsed.GetValue(before)),
+                BackupBefore = TargetOptions.Time(parsed.GetValue(before), TimeZoneInfo.Local),
             };
-            var target = parsed.GetValue(to) is { } time ? RecoveryTarget.At(Past(time))
-                : parsed.GetValue(named) is { } point ? RecoveryTarget.Named(point)
-                : parsed.GetValue(latest) ? RecoveryTarget.Latest : null;
             if (target is not null && parsed.GetValue(check))
             {
                 foreach (string line in (await cluster.ReadAsync(stop)).ConditionLines) terminal.Error.WriteLine($"Warning: {line}.");
@@ -116,7 +118,7 @@ internal static class RestoreVerb
 
     private static DateTimeOffset Past(string text)
     {
-        var time = ClusterVerb.Scheduled(text) ?? DateTimeOffset.Now;
+        var time = TargetOptions.Time(text, TimeZoneInfo.Local) ?? DateTimeOffset.Now;
         return time <= DateTimeOffset.Now ? time : throw new CliException($"The recovery target {text} is in the future. Check the time zone.");
     }
 }

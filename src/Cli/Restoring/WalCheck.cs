@@ -19,13 +19,14 @@ internal static class WalCheck
             terminal.Error.WriteLine("Warning: The WAL was not checked, because the backup is older than the last change of the major version.");
             return;
         }
-        if (plan.Target.Time is null && plan.Target != RecoveryTarget.Latest)
+        if (plan.Target is { Time: null, Position: null } && plan.Target != RecoveryTarget.Latest)
         {
             terminal.Error.WriteLine("Warning: The WAL was not checked, because only a recovery can find a restore point.");
             return;
         }
         RecoveryPath path = plan.Path;
         SegmentRange missing = (path.Needed(backup.First.First, archive.SegmentBytes) - archive.Segments).Ranges[0];
+        if (plan.Target.Position is { } position && SegmentRange.SegmentOf(position, archive.SegmentBytes) < missing.First) return;
         // The restore begins by archiving the primary's remaining WAL.
         string name = missing.Name(archive.SegmentBytes), status = Path.Combine(settings.DataDir, "pg_wal", "archive_status", name);
         if (missing.Timeline == survey.Path.Timeline && (missing.End == SegmentRange.OpenEnd || File.Exists(status + ".ready"))) return;

@@ -59,6 +59,9 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     /// <summary>For a copy: the commit time of the last transaction that recovery replayed, or null.</summary>
     public string? LastTransaction { get; private set; }
 
+    /// <summary>For a copy: the databases and tablespaces that are invalid or lack their directory, or null.</summary>
+    public string? Unusable { get; private set; }
+
     /// <summary>Runs it. Cancelling kills what runs and moves the directory away.</summary>
     public async Task<BootstrapResult> RunAsync(CancellationToken cancellation = default)
     {
@@ -225,6 +228,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
             if (CopyWarning is not null)
             {
                 LastTransaction = await server.ScalarAsync("SELECT pg_catalog.pg_last_xact_replay_timestamp()::text", cancellation);
+                Unusable = await EarlierStop.FindUnusableAsync(server, cancellation);
+                (await RestoreWarnings.FindDamageAsync(socket, settings, cancellation)).ForEach(CopyWarning);
                 (await RestoreWarnings.ReadAsync(server, cancellation)).ForEach(CopyWarning);
                 await server.ScalarAsync(RestoreWarnings.DisableSubscriptions, cancellation);
             }

@@ -19,6 +19,9 @@ public sealed record RecoveryPlan(RecoveryTarget Target, RecoveryPath Path)
     /// <summary>The WAL that the primary archived for this restore; null when it archives nothing.</summary>
     public ArchivedWal? Archived { get; init; }
 
+    /// <summary>The result of <see cref="EarlierStop"/>, which replaces the target in a second recovery; or null.</summary>
+    public Lsn? Stop { get; init; }
+
     /// <summary>The backup must have ended before this time; null when only the target limits the choice.</summary>
     public DateTimeOffset? BackupBefore { get; init; }
 
@@ -57,5 +60,5 @@ public sealed record RecoveryPlan(RecoveryTarget Target, RecoveryPath Path)
     /// <summary>Whether recovery can start from a backup whose checkpoint record is at this position.</summary>
     internal bool CanStartFrom(TimelineId timeline, Lsn checkpoint) =>
         // A restore may leave a timeline at a position before the one where that timeline began, so every later switch point is a limit.
-        Path.Has(timeline) && Path.Forks.All(left => left.Timeline < timeline || checkpoint < left.SwitchLsn);
+        Path.Has(timeline) && !(checkpoint >= Target.Position) && Path.Forks.All(left => left.Timeline < timeline || checkpoint < left.SwitchLsn);
 }

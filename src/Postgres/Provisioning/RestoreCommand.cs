@@ -36,8 +36,15 @@ internal static partial class RestoreCommand
     public static async Task<bool> CanFetchAsync(string command, string segment, string dataDir, CancellationToken cancellation)
     {
         const string Destination = "pg_wal/RECOVERYXLOG";
-        ToolResult result = await RunAsync(command, segment, Destination, dataDir, null, cancellation);
+        bool isDelivered = await FetchAsync(command, segment, Destination, dataDir, cancellation);
         File.Delete(Path.Combine(dataDir, Destination));
+        return isDelivered;
+    }
+
+    /// <summary>Fetches a segment to a path that is relative to the data directory. Returns whether the command succeeded.</summary>
+    public static async Task<bool> FetchAsync(string command, string segment, string destination, string dataDir, CancellationToken cancellation)
+    {
+        ToolResult result = await RunAsync(command, segment, destination, dataDir, null, cancellation);
         cancellation.ThrowIfCancellationRequested();
         return result.IsSuccess;
     }

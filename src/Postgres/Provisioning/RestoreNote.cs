@@ -20,10 +20,21 @@ public sealed record RecoveryTarget(string Parameter, string Value)
     /// <summary>A point that <c>pg_create_restore_point</c> named.</summary>
     public static RecoveryTarget Named(string name) => new("recovery_target_name", name);
 
-    /// <summary>The first record at or after a position that follows the newest backup.</summary>
+    /// <summary>All records that begin before a position.</summary>
     public static RecoveryTarget AtPosition(Lsn position) => new("recovery_target_lsn", $"{position}");
 
     internal bool IsPosition => Parameter == "recovery_target_lsn";
+
+    /// <summary>The position of a target that is one; otherwise null.</summary>
+    public Lsn? Position => IsPosition ? Lsn.Parse(Value) : null;
+
+    /// <summary>
+    /// PostgreSQL's parameters for the target. A position that an operator has noted before a mistake is the start of
+    /// the mistake's first record, so that record is not replayed.
+    /// </summary>
+    public IEnumerable<KeyValuePair<string, string>> Settings => Parameter.Length == 0 ? []
+        : IsPosition ? [new(Parameter, Value), new("recovery_target_inclusive", "off")]
+        : [new(Parameter, Value)];
 
     /// <summary>The time of a target that is one; otherwise null.</summary>
     public DateTimeOffset? Time => Parameter == "recovery_target_time" ? DateTimeOffset.Parse(Value, CultureInfo.InvariantCulture) : null;
@@ -49,6 +60,8 @@ public sealed record RestoreNote(RecoveryTarget Target)
     public TimelineId Timeline { get; init; }
     /// <summary>WAL of that timeline that the archive must have; null when none is known.</summary>
     public ArchivedWal? Archived { get; init; }
+    /// <inheritdoc cref="RecoveryPlan.Stop"/>
+    public Lsn? Stop { get; init; }
     /// <summary>The directory of its PostgreSQL's socket.</summary>
     public string Sockets { get; init; } = "";
     /// <summary>Where the data that are in use go when it takes their place; empty until it was accepted.</summary>
@@ -57,7 +70,8 @@ public sealed record RestoreNote(RecoveryTarget Target)
     /// <summary>As a file: a line for each, a word and its value.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture,
         $"begun {Begun.ToUnixTimeSeconds()}\ntarget {Target.Parameter}={Line(Target.Value)}\nfilled {IsFilled}\nrestore_command "
-            + $"{Line(RestoreCommand)}\nsockets {Sockets}\nkept_at {KeptAt}\ntimeline {Timeline}\narchived {Archived?.Segment} {Archived?.End}\n");
+            + $"{Line(RestoreCommand)}\nsockets {Sockets}\nkept_at {KeptAt}\ntimeline {Timeline}\narchived {Archived?.Segment} {Archived?.End}\n"
+            + $"stop {Stop}\n");
 
     internal static RestoreNote? Parse(string? text)
     {
@@ -74,6 +88,7 @@ public sealed record RestoreNote(RecoveryTarget Target)
             RestoreCommand = values.GetValueOrDefault("restore_command", ""),
             Timeline = new(uint.TryParse(values.GetValueOrDefault("timeline"), NumberStyles.None, CultureInfo.InvariantCulture, out uint id) ? id : 0),
             Archived = values.GetValueOrDefault("archived", "").Split(' ') is [var segment, var end] && Lsn.TryParse(end, out Lsn lsn) ? new(segment, lsn) : null,
+            Stop = Lsn.TryParse(values.GetValueOrDefault("stop"), out Lsn stop) ? stop : null,
             Sockets = values.GetValueOrDefault("sockets", ""),
             KeptAt = values.GetValueOrDefault("kept_at", ""),
         };

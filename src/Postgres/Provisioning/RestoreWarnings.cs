@@ -1,12 +1,26 @@
+using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 
-/// <summary>Finds the parts of restored data that depend on other systems, which were not restored with them.</summary>
+/// <summary>Finds the parts of restored data that are damaged, or that depend on other systems which were not restored with them.</summary>
 internal static class RestoreWarnings
 {
     /// <summary>ALTER SUBSCRIPTION would need a connection to each database. It changes only this column of the shared catalog.</summary>
     internal const string DisableSubscriptions = "BEGIN READ WRITE; UPDATE pg_catalog.pg_subscription SET subenabled = false; COMMIT";
+
+    /// <summary>Finds unusable databases and missing relation files in a server that was started privately.</summary>
+    internal static async Task<List<string>> FindDamageAsync(string sockets, PostgresSettings settings, CancellationToken cancellation)
+    {
+        List<string> warnings = [];
+        await using LocalServer server = LocalServer.InPrivate(sockets, settings);
+        if (await EarlierStop.FindUnusableAsync(server, cancellation) is { } unusable)
+            warnings.Add($"In the restored data, {unusable} cannot be used. If a DROP command had begun at the target, choose an earlier target");
+        RelationFiles files = await RelationFiles.CheckAsync(
+            database => LocalServer.InPrivate(sockets, settings with { Database = database }), settings.Database, cancellation);
+        if (files.Damage is { } missing) warnings.Add($"The restored data lacks {missing}. If the backup lacks these files, start from an older backup");
+        return warnings;
+    }
 
     internal static async Task<List<string>> ReadAsync(LocalServer server, CancellationToken cancellation)
     {

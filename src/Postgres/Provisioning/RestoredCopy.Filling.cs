@@ -51,10 +51,16 @@ public sealed partial class RestoredCopy
             if (plan.Backups.IsEmpty && rejected is { } last && time >= last.Time)
                 return $"{last.Why}. bootstrap.{method.Name} restored no earlier backup: its command must choose the backup by --target-time";
             string? problem = $"the backup of {RecoveryTarget.At(time)} (timeline {backup.CheckpointTimeline}, checkpoint {backup.CheckpointLocation}) is not "
-                + $"in the history of timeline {plan.Path.Timeline}";
+                + $"in the history of timeline {plan.Path.Timeline}{(plan.Target.IsPosition ? $" before {plan.Target}" : "")}";
             if (plan.CanStartFrom(backup.CheckpointTimeline, backup.CheckpointLocation))
             {
                 problem = await RecoverBackupAsync(method, plan, backup, cancellation);
+                if (problem is null && await FindEarlierStopAsync(plan, backup, cancellation) is var (unusable, stop))
+                {
+                    tell(EarlierStop.Announce(unusable, stop));
+                    plan = plan with { Stop = stop };
+                    continue;
+                }
                 // Only the WAL knows where a restore point is. One that does not follow this backup may precede it.
                 if (problem is null || plan.Target.Time is not null || plan.Target.IsPosition || plan.Target == RecoveryTarget.Latest || Note is not { } note
                     || !Check(note).ReachedEndOfArchive) return problem;
@@ -101,7 +107,7 @@ public sealed partial class RestoredCopy
         DurableFile.Write(automatic, "");
         TimelineId timeline = await ChooseTimelineAsync(plan, backup, restore, cancellation);
         ArchivedWal? archived = plan.Archived is { } wal && ArchivedWal.TimelineOf(wal.Segment) == timeline ? wal : null;
-        note = note with { RestoreCommand = restore, IsFilled = true, Timeline = timeline, Archived = archived };
+        note = note with { RestoreCommand = restore, IsFilled = true, Timeline = timeline, Archived = archived, Stop = plan.Stop };
         Write(note);
         return await RecoverAsync(note, cancellation);
     }
@@ -211,7 +217,7 @@ public sealed partial class RestoredCopy
             .. new[] { "max_connections", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction" }.Select(
                 name => new KeyValuePair<string, string>(name, limits[name])),
         ];
-        if (note.Target.Parameter.Length > 0) options.Add(new(note.Target.Parameter, note.Target.Value));
+        options.AddRange((note.Stop is { } stop ? RecoveryTarget.AtPosition(stop) : note.Target).Settings);
         return [.. options.Select(static option => $"--{option.Key}={option.Value}"), .. ServerConfiguration.RecoveryOptions];
     }
 

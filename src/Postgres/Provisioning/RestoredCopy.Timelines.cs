@@ -56,6 +56,19 @@ public sealed partial class RestoredCopy
         return plan.Path.Timeline;
     }
 
+    /// <summary>For a finished recovery: the objects that a later command has deleted, and the position that avoids it. Otherwise null.</summary>
+    private async Task<(string Unusable, Lsn Stop)?> FindEarlierStopAsync(RecoveryPlan plan, ControlData backup, CancellationToken cancellation)
+    {
+        if (plan is not { Target.Time: not null, Stop: null } || Note is not { } note) return null;
+        await using LocalServer server = Server(note);
+        if (await EarlierStop.FindUnusableAsync(server, cancellation) is not { } unusable) return null;
+        TimelineId promoted = ArchivedWal.TimelineOf((await server.ScalarAsync(CurrentSegment, cancellation))!);
+        var search = new EarlierStop(DataDir, note.RestoreCommand, plan.Path.UpTo(note.Timeline), backup.WalSegmentSizeBytes);
+        return await search.FindAsync(HistoryMarks.ReadLocal(DataDir, promoted)!.Ancestors[^1].SwitchPoint, cancellation) is { } stop
+            ? (unusable, stop)
+            : null;
+    }
+
     /// <summary>
     /// A time at which the restored backup had not ended yet: the last update of its control file. <c>backup_label</c> and <c>pg_controldata</c> give times
     /// only in a local format. The field has the same offset in <c>ControlFileData</c> in all supported versions.

@@ -165,11 +165,15 @@ public sealed partial class RestoredCopy(PostgresSettings settings, string? scra
     public Task<string?> LastTransactionAsync(RestoreNote note, CancellationToken cancellation) =>
         AskAsync(note, "SELECT pg_catalog.pg_last_xact_replay_timestamp()::text", cancellation);
 
+    /// <summary>What the running copy lacks.</summary>
+    public Task<List<string>> FindDamageAsync(RestoreNote note, CancellationToken cancellation) =>
+        RestoreWarnings.FindDamageAsync(note.Sockets, settings, cancellation);
+
     /// <summary>What the operator must repair after accepting the running copy.</summary>
     public async Task<List<string>> WarningsAsync(RestoreNote note, CancellationToken cancellation)
     {
         await using LocalServer server = Server(note);
-        return await RestoreWarnings.ReadAsync(server, cancellation);
+        return [.. await FindDamageAsync(note, cancellation), .. await RestoreWarnings.ReadAsync(server, cancellation)];
     }
 
     /// <summary>The words with which people open the copy.</summary>

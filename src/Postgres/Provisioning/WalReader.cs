@@ -11,7 +11,24 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <param name="Checksum">Its CRC.</param>
 /// <param name="CommitUnixMs">The commit time of a COMMIT or COMMIT_PREPARED record; null for any other record.</param>
 /// <param name="Redo">The redo position of a checkpoint record; null for any other record.</param>
-internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, long? CommitUnixMs, Lsn? Redo);
+internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, long? CommitUnixMs, Lsn? Redo)
+{
+    /// <summary>What the record means for the end of a recovery.</summary>
+    public WalRecordKind Kind { get; init; }
+}
+
+/// <summary>The records that matter for the end of a recovery.</summary>
+internal enum WalRecordKind
+{
+    /// <summary>Any other record.</summary>
+    Other,
+    /// <summary>A commit or an abort, also of a prepared transaction.</summary>
+    TransactionEnd,
+    /// <summary>The end of a base backup.</summary>
+    BackupEnd,
+    /// <summary>A change of a database, a tablespace or a catalog row that takes effect without a commit.</summary>
+    Irreversible,
+}
 
 /// <summary>
 /// Reads the records of one timeline up to the end of valid WAL. pg_waldump reports that end only in an error message. The layout is the same in all supported
@@ -24,6 +41,8 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     private const int Continues = 0x01, PageMagicOf18 = 0xD118;
     private const int XlogManager = 0, Switch = 0x40, TransactionManager = 1, Commit = 0x00, CommitPrepared = 0x30;
     private const int ShutdownCheckpoint = 0x00, OnlineCheckpoint = 0x10;
+    private const int Abort = 0x20, AbortPrepared = 0x40, BackupEnd = 0x50;
+    private const int DatabaseManager = 4, TablespaceManager = 5, HeapManager = 10, InPlace = 0x70;
     private const long PostgresEpochUnixMs = 946_684_800_000;
 
     // The record header, the optional origin and top-level transaction, and the start of the main data.
@@ -117,8 +136,18 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         bool isCheckpoint = manager == XlogManager && (info & 0xF0) is ShutdownCheckpoint or OnlineCheckpoint;
         return new(new(start), new(position), checksum,
             isCommit ? PostgresEpochUnixMs + FirstField() / 1000 : null,
-            isCheckpoint ? new Lsn((ulong)FirstField()) : null);
+            isCheckpoint ? new Lsn((ulong)FirstField()) : null)
+        { Kind = KindOf(manager, info) };
     }
+
+    private static WalRecordKind KindOf(int manager, int info) => manager switch
+    {
+        TransactionManager when (info & 0x70) is Commit or CommitPrepared or Abort or AbortPrepared => WalRecordKind.TransactionEnd,
+        XlogManager when (info & 0xF0) == BackupEnd => WalRecordKind.BackupEnd,
+        DatabaseManager or TablespaceManager => WalRecordKind.Irreversible,
+        HeapManager when (info & 0x70) == InPlace => WalRecordKind.Irreversible,
+        _ => WalRecordKind.Other,
+    };
 
     /// <summary>Notes the declared end of a record whose next page is missing.</summary>
     private WalRecord? BreakOff(uint length, long done)

@@ -7,7 +7,11 @@ namespace Patroni.Raft.StateMachine.Backups;
 /// <param name="Time">The recovery target; null for the end of the archive.</param>
 /// <param name="Timeline">The timeline to follow.</param>
 /// <param name="Backup">The label of the backup to restore.</param>
-public sealed record RecoveryRequest(DateTimeOffset? Time = null, TimelineId? Timeline = null, string? Backup = null);
+public sealed record RecoveryRequest(DateTimeOffset? Time = null, TimelineId? Timeline = null, string? Backup = null)
+{
+    /// <summary>The recovery target as a WAL position, instead of a time.</summary>
+    public Lsn? Position { get; init; }
+}
 
 /// <summary>Why a recovery cannot be planned.</summary>
 public enum RecoveryObstacle
@@ -35,7 +39,11 @@ public sealed record RecoveryRefusal(RecoveryObstacle Obstacle, string Message) 
 /// <param name="Last">The last archived segment of that timeline's history.</param>
 /// <param name="LeftOut">Descriptions of the newer data that the recovery does not replay.</param>
 public sealed record RebuildPlan(ImmutableArray<StoredBackup> Backups, TimelineId Timeline, WalSet Missing,
-    SegmentRange Last, ImmutableArray<string> LeftOut) : RecoveryVerdict;
+    SegmentRange Last, ImmutableArray<string> LeftOut) : RecoveryVerdict
+{
+    /// <summary>The last segment before the first missing one. A recovery without a target must reach it.</summary>
+    public SegmentRange Reached { get; init; } = Last;
+}
 
 /// <summary>A period to any time of which the cluster can be recovered.</summary>
 /// <param name="Start">The earliest target.</param>

@@ -40,7 +40,7 @@ public static class RecoveryPlanner
     /// <summary>Explains why none of some backups is a candidate.</summary>
     public static RecoveryRefusal NoBackup(IReadOnlyList<StoredBackup> backups, RecoveryRequest request, TimelineId timeline)
     {
-        StoredBackup? first = Matching(backups, request with { Time = null }).FirstOrDefault();
+        StoredBackup? first = Matching(backups, request with { Time = null, Position = null }).FirstOrDefault();
         string labels = string.Join(", ", backups.TakeLast(20).Select(static backup => backup.Label));
         return new(RecoveryObstacle.NoBackup,
             backups.Count == 0 ? "The repository has no backup of this cluster. Run 'patroni-raft backup list'."
@@ -48,6 +48,8 @@ public static class RecoveryPlanner
             : first.EarliestTarget > request.Time
                 ? $"The {(request.Backup is null ? "oldest backup" : $"backup {first.Label}")} ended at "
                     + $"{TimeText.Utc(first.Ended)}. Choose a later time."
+            : first.End > request.Position
+                ? $"The {(request.Backup is null ? "oldest backup" : $"backup {first.Label}")} ended at {first.End}. Choose a later position."
             : $"{(request.Backup is null ? "No backup leads" : $"The backup {first.Label} does not lead")} to timeline "
                 + $"{timeline}, or the history file of that timeline is missing or damaged. Choose an earlier time "
                 + "with --to, or another timeline with --timeline.");
@@ -89,7 +91,12 @@ public static class RecoveryPlanner
             .. UnreplayedWal(archive, request, missing, last),
             .. OtherBranches(archive, path, candidates[0]),
             .. LaterArchives(archives, archive.Id),
-        ]);
+        ])
+        {
+            Reached = missing.Ranges is [var hole, ..] && Needed(candidates[0]).Before(hole.Timeline, hole.First).Ranges is [.., var before]
+                ? SegmentRange.Of(before.Timeline, before.End - 1)
+                : last,
+        };
 
         WalSet Needed(StoredBackup backup) => path.Needed(backup.First.First, archive.SegmentBytes);
 
@@ -107,7 +114,8 @@ public static class RecoveryPlanner
             .Append(archive.TimeOf(SegmentRange.Of(branch.Child, 0))?.AddSeconds(1)).Min();
 
     private static IEnumerable<StoredBackup> Matching(IEnumerable<StoredBackup> backups, RecoveryRequest request) =>
-        backups.Where(backup => (request.Backup ?? backup.Label) == backup.Label && !(backup.EarliestTarget > request.Time));
+        backups.Where(backup => (request.Backup ?? backup.Label) == backup.Label
+            && !(backup.EarliestTarget > request.Time) && !(backup.End > request.Position));
 
     private static RecoveryRefusal? WhyAmbiguous(ArchiveInventory archive, RecoveryPath newest)
     {
@@ -140,9 +148,9 @@ public static class RecoveryPlanner
 
     private static IEnumerable<string> UnreplayedWal(ArchiveInventory archive, RecoveryRequest request, WalSet missing, SegmentRange last)
     {
-        if (request.Time is { } time)
+        if ((request.Time is { } time ? TimeText.Utc(time) : request.Position?.ToString()) is { } target)
         {
-            yield return $"the commits after {TimeText.Utc(time)}; the WAL ends with {archive.Describe(last)}";
+            yield return $"the commits after {target}; the WAL ends with {archive.Describe(last)}";
         }
         else if (missing.Ranges is [var hole, ..])
         {

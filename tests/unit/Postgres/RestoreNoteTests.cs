@@ -13,6 +13,7 @@ public sealed class RestoreNoteTests
         {
             Begun = DateTimeOffset.FromUnixTimeSeconds(1_790_000_000), IsFilled = true, RestoreCommand = "get 'a b' %f \"%p\"", Sockets = "/tmp/prb-1",
             KeptAt = "/data.before-restore-1", Timeline = new(10), Archived = new("0000000A0000000000000005", new(0x5000100)),
+            Stop = new(0x4000028),
         };
         Assert.Equal(note, RestoreNote.Parse(note.ToString()));
         Assert.Equal(new(RecoveryTarget.Latest),

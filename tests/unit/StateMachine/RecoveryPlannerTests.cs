@@ -108,7 +108,8 @@ public sealed class RecoveryPlannerTests
 
         Assert.Equal(("D3 D2 F2 on 1", "D2 on 1"), (Plan(), Plan(new(Backup: "D2"))));
         Assert.Equal("F2", Assert.Single(RecoveryPlanner.AfterDamage(Planned(new()).Backups)).Label);
-        Assert.Equal("1:10-11", $"{Planned(new(Backup: "F1")).Missing}");
+        Assert.Equal(("1:10-11", 9), ($"{Planned(new(Backup: "F1")).Missing}", Planned(new(Backup: "F1")).Reached.First));
+        Assert.Equal(("D2 F2 on 1", "NoBackup"), (Plan(new() { Position = backups[2].End }), Plan(new() { Position = new(1) })));
     }
 
     [Fact]
