@@ -214,7 +214,14 @@ public sealed partial class BackupManager
                 : throw new IOException(ArchiveAudit.NoStanza(repository));
         }
         string? gap = ArchiveAudit.FindGap(repository, survey, state);
-        if (gap is null) return null;
+        if (gap is null)
+        {
+            // The recovery window ends at the creation of a tablespace, until a backup has that tablespace.
+            if (survey.LateTablespaces.Any(late => late.Backup == survey.Own[0]) && !state.HoldsPrimary
+                && BackupRules.WhyNotStarted(state, BackupKind.Diff) is null)
+                await ProposeAsync(new(backups.Version, BackupRules.Start(state, BackupKind.Diff, BackupCause.Schedule)), cancellation);
+            return null;
+        }
         var audit = new BackupRun(BackupKind.Audit, BackupCause.Schedule, Self, BackupStatus.Unrestorable) { Detail = Limits.Brief(gap) };
         await ProposeAsync(new(backups.Version, audit), cancellation);
         return gap;

@@ -279,6 +279,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             : survey.PathTo(chosen) ?? throw new CliException($"Neither the primary nor the archive has the history of timeline {chosen}. "
                 + "Choose one of the timelines that 'patroni-raft history' shows.");
         RecoveryPlan plan = ChooseBackups(survey.Present, new(target, path));
+        await RequireTablespacesAsync(repository, plan, cancellation);
         if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
         if (Timeline is null && survey.Archive is { } archive)
         {
@@ -286,6 +287,21 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
                 terminal.Error.WriteLine($"Note: The restore leaves out {other}. To restore those instead, use --timeline.");
         }
         return plan;
+    }
+
+    private async Task RequireTablespacesAsync(BackupRepository repository, RecoveryPlan plan, CancellationToken cancellation)
+    {
+        List<LateTablespace> late = await LateTablespace.FindAsync(settings.DataDir, new(repository), [plan.Backups[0]], cancellation);
+        if (late.MinBy(static one => one.Since) is not { } first) return;
+        if (plan.Target != RecoveryTarget.Latest && !(plan.Target.Time >= first.Since))
+        {
+            terminal.Error.WriteLine($"Warning: The restore fails if the recovery reaches the creation of the tablespace in {first.Location}.");
+            return;
+        }
+        throw new CliException($"The tablespace in {first.Location} was created after the backup {first.Backup.Label}, so a recovery "
+            + "on this machine would overwrite its live files. "
+            + (plan.Target == RecoveryTarget.Latest ? "Run 'patroni-raft backup now' first" : "Choose a time in the window of 'patroni-raft backup list'")
+            + ", or use init --from-repo on another machine.");
     }
 
     /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>

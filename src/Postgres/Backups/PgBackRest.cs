@@ -122,10 +122,10 @@ public sealed partial class PgBackRest(BackupRepository repository)
     public Task<RepositoryContents> ReadAsync(CancellationToken cancellation, string? stanza = null) =>
         ReadJsonAsync(["info"], stanza, info => RepositoryContents.Parse(info, Mask), cancellation);
 
-    /// <summary>The files in which a backup found invalid page checksums.</summary>
-    public Task<IReadOnlyList<string>> ReadDamagedFilesAsync(string label, CancellationToken cancellation) =>
+    /// <summary>One backup with the details from its manifest; null if it has expired.</summary>
+    public Task<StoredBackup?> ReadDetailsAsync(string label, CancellationToken cancellation) =>
         ReadJsonAsync([$"--set={label}", "info"], null,
-            info => RepositoryContents.Parse(info, Mask).Backups.FirstOrDefault(one => one.Label == label)?.DamagedFiles ?? [], cancellation);
+            info => RepositoryContents.Parse(info, Mask).Backups.FirstOrDefault(one => one.Label == label), cancellation);
 
     /// <summary>The entries of a directory below the stanza's archive. Empty files are left out. Only files have a time.</summary>
     public Task<(string Name, DateTimeOffset Time)[]> ListArchiveAsync(string directory, CancellationToken cancellation) =>

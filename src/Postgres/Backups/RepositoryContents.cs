@@ -69,6 +69,10 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
                 ? [.. labels.EnumerateArray().Select(static label => label.GetString()!)]
                 : [],
             StoredBytes = backup.GetProperty("info").GetProperty("repository").GetProperty("delta").GetInt64(),
+            Started = DateTimeOffset.FromUnixTimeSeconds(backup.GetProperty("timestamp").GetProperty("start").GetInt64()),
+            Tablespaces = backup.TryGetProperty("tablespace", out JsonElement spaces) && spaces.ValueKind == JsonValueKind.Array
+                ? [.. spaces.EnumerateArray().Select(static space => space.GetProperty("oid").GetRawText())]
+                : [],
             IsFull = backup.GetProperty("type").ValueEquals("full"),
             IsExtra = Note(ExtraKey) is not null,
             Member = Note(MemberKey),

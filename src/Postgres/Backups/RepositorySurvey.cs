@@ -43,6 +43,9 @@ public sealed record RepositorySurvey(
     /// <summary>The labels of the backups whose own files are missing or truncated, oldest first.</summary>
     public IReadOnlyList<string> Lost { get; private init; } = [];
 
+    /// <summary>The tablespaces that were created after a backup; after the newest backup only, unless everything was listed.</summary>
+    public IReadOnlyList<LateTablespace> LateTablespaces { get; private init; } = [];
+
     /// <summary>What the other cluster has written, or null if there is none.</summary>
     public string? DescribeRival(BackupRepository repository) => Rivals is [.., var newest]
         ? $"another cluster with the same database has archived timeline {newest} to {repository.Location}"
@@ -90,7 +93,9 @@ public sealed record RepositorySurvey(
         ImmutableArray<StoredBackup> own = OwnOf(present);
         string first = depth == SurveyDepth.Everything ? "" : own.FirstOrDefault()?.FirstSegment ?? identity[1][..8];
         ArchiveInventory? wal = id is null ? null : await new ArchiveReader(tool, id, segmentBytes).ReadSinceAsync(first, path, cancellation);
-        return new(contents, path, own, wal) { Present = present, Lost = lost };
+        List<LateTablespace> late = await LateTablespace.FindAsync(
+            settings.DataDir, tool, depth == SurveyDepth.Everything ? own : [.. own.Take(1)], cancellation);
+        return new(contents, path, own, wal) { Present = present, Lost = lost, LateTablespaces = late };
 
         ImmutableArray<StoredBackup> OwnOf(IEnumerable<StoredBackup> backups) =>
             RecoveryPlanner.Candidates(backups.Where(backup => backup.ArchiveId == id), path, new());

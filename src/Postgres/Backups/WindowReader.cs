@@ -36,7 +36,8 @@ public sealed class WindowReader
                 break;
             }
         }
-        return RecoveryWindow.Of(parts);
+        return survey.LateTablespaces.Aggregate(RecoveryWindow.Of(parts), (window, late) =>
+            RecoveryWindow.Without(window, late.Since, survey.Own.TakeWhile(backup => backup != late.Backup).LastOrDefault()));
     }
 
     /// <summary>A bulk load writes thousands of segments without a commit, so the steps grow.</summary>

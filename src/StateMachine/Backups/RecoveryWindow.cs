@@ -70,6 +70,23 @@ public static class RecoveryWindow
         }
     }
 
+    /// <summary>A window without the times from an event until the next backup, which is the first one that has the event.</summary>
+    /// <param name="window">The window.</param>
+    /// <param name="since">The time of the event.</param>
+    /// <param name="next">The next backup; null if there is none yet.</param>
+    public static ImmutableArray<RecoveryInterval> Without(IEnumerable<RecoveryInterval> window, DateTimeOffset since, StoredBackup? next)
+    {
+        DateTimeOffset last = since.AddMilliseconds(-1), resumed = next?.EarliestTarget ?? DateTimeOffset.MaxValue;
+        return
+        [
+            .. window.SelectMany(period => new[]
+            {
+                period with { End = period.End < last ? period.End : last },
+                period with { Start = period.Start > resumed ? period.Start : resumed },
+            }).Where(static period => period.Start <= period.End),
+        ];
+    }
+
     /// <summary>The window, oldest period first.</summary>
     /// <param name="parts">The results of <see cref="Replayable"/>, each with its last commit time, or null.</param>
     public static ImmutableArray<RecoveryInterval> Of(IEnumerable<(ReplayableWal Wal, DateTimeOffset? LastCommit)> parts) =>

@@ -19,6 +19,12 @@ public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Majo
     /// <summary>The position at which the backup is consistent.</summary>
     public Lsn End { get; init; }
 
+    /// <summary>The beginning, in whole seconds.</summary>
+    public DateTimeOffset Started { get; init; }
+
+    /// <summary>The OIDs of its tablespaces. Known only if this backup was asked for by its label.</summary>
+    public IReadOnlyList<string> Tablespaces { get; init; } = [];
+
     /// <summary>The size of its own files in the repository, without the manifest.</summary>
     public long StoredBytes { get; init; }
 

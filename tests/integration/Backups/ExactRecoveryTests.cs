@@ -50,6 +50,7 @@ public sealed class ExactRecoveryTests
         await cluster.RefusedAsync("it is empty", "restore", "-c", a.File, "--to", "", "--force");
         await cluster.MustAsync("restore", "-c", a.File, "--cancel");
 
+        await TablespaceInterruptsTheWindowAsync(cluster, a);
         await a.CrashAsync();
         foreach ((string option, string target, string expected) in new[] { ("--to", beforeBusy, "9 busy"), ("--to-lsn", position, "1 busy quiet") })
         {
@@ -115,6 +116,22 @@ public sealed class ExactRecoveryTests
         Assert.Contains("lacks all later commits", (await cluster.MustAsync(Rebuild("other"))).Error);
         Assert.Equal("1", await cluster["other"].SqlAsync("SELECT count(*) FROM orders"));
     });
+
+    private static async Task TablespaceInterruptsTheWindowAsync(SetupCluster cluster, SetupNode node)
+    {
+        await node.SqlAsync($"CREATE TABLESPACE space LOCATION '{Directory.CreateDirectory(Path.Combine(cluster.Root, "space")).FullName}'");
+        (long createdMs, string later) = (RowHistory.NowMs, await NowAsync(node));
+        await node.ArchiveRowAsync();
+        await cluster.RefusedAsync("backup now", "restore", "-c", node.File, "--latest", "--check");
+        Assert.InRange((long)Assert.Single((await cluster.ListAsync(node))["window"]!.AsArray())!["end_unix_ms"]!, 0, createdMs);
+
+        await cluster.WarningsAsync(node);
+        await node.SucceedsAsync("diff", "schedule");
+        Assert.Equal(2, (await cluster.ListAsync(node))["window"]!.AsArray().Count);
+        await cluster.RefusedAsync("was created after the backup", "restore", "-c", node.File, "--to", later, "--check");
+        Assert.Equal("1", (await RestoreAsync(cluster, node, "SELECT count(*) FROM pg_tablespace WHERE spcname = 'space'", "--latest")).Answer);
+        await cluster.MustAsync("restore", "-c", node.File, "--cancel");
+    }
 
     private static async Task<string> NowAsync(SetupNode node) => (await node.SqlAsync("SELECT clock_timestamp()::text"))!;
 

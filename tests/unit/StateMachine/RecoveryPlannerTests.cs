@@ -135,6 +135,16 @@ public sealed class RecoveryPlannerTests
     }
 
     [Fact]
+    public void The_window_lacks_the_time_from_a_new_tablespace_to_the_next_backup()
+    {
+        Backup("D1", 1, 5, 7);
+        string Without(StoredBackup? next) => string.Join(' ', RecoveryWindow.Without([new(At(1), At(2)), new(At(3), At(9))], At(5), next)
+            .Select(static period => $"{period.Start:mm:ss}-{period.End:mm:ss}"));
+
+        Assert.Equal(("01:00-02:00 03:00-04:59", "01:00-02:00 03:00-04:59 07:01-09:00"), (Without(null), Without(backups[1])));
+    }
+
+    [Fact]
     public void The_window_has_the_abandoned_timelines_up_to_their_last_commits()
     {
         Branch(2, parent: 1, segment: 5, minute: 11, Accepted(11));
