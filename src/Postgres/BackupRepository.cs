@@ -1,5 +1,6 @@
 using System.Text;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Values;
 using static Patroni.Raft.Postgres.ShellWords;
 
@@ -21,7 +22,7 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     public long FileNumber => (long)StableHash.Of(Encoding.UTF8.GetBytes(Name)) | long.MinValue;
 
     /// <summary>The directory or the bucket.</summary>
-    public string Location => Name.LastIndexOf('#') is > 0 and var end ? Name[..end] : Name;
+    public string Location => BackupSettings.LocationOf(Name)!;
 
     /// <summary>The stanza.</summary>
     public string Stanza => string.Concat(Scope.Select(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '-' ? letter : '_'));

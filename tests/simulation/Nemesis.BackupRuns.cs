@@ -13,7 +13,7 @@ internal sealed partial class Nemesis
         if (state.Backups is not { } backups || world.Rng.Chance(0.05))
         {
             Say("an operator sets up a repository");
-            Any().Post(new PatchConfig($$$"""{"backup":{"repository":"/r#{{{world.Now}}}","schedule":"* * * * *"}}""", 0));
+            Any().Post(new PatchConfig($$$"""{"backup":{"repository":"/r{{{world.Now}}}#1","schedule":"* * * * *"}}""", 0));
             return;
         }
         if (backups.Open is not { } run)

@@ -71,11 +71,12 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         return await ArchiveAudit.ShowAsync(settings, "archive_mode", cancellation) == "off";
     }
 
-    /// <summary>Reads the probes of all members. Returns what the cluster's stanza has already.</summary>
-    public async Task<RepositoryContents> ReadProbesAsync(BackupRepository repository, CancellationToken cancellation)
+    /// <summary>Reads the probes of all members that are not absent. Returns what the cluster's stanza has already.</summary>
+    public async Task<RepositoryContents> ReadProbesAsync(
+        BackupRepository repository, IReadOnlyList<string> absent, CancellationToken cancellation)
     {
         var tool = new PgBackRest(repository);
-        foreach (Peer peer in State.Peers.Values.Where(static peer => peer.Kind != PeerKind.Witness))
+        foreach (Peer peer in State.Peers.Values.Where(peer => peer.Kind != PeerKind.Witness && !absent.Contains(peer.Name.Value)))
         {
             if ((await tool.ReadAsync(cancellation, ProbeOf(repository, peer.Name))).Exists) continue;
             throw new IOException($"the file that {peer.Name} wrote to {repository.Location} is not visible; mount the same file system on every node");

@@ -58,7 +58,8 @@ public sealed record RepositoryRequest(
     [Doc("The future value of backup.repository. Not used by check, list and expire.")] string? Repository = null,
     [Doc("For expire: the number of full backups to keep, instead of the configured retention.")] int? Keep = null,
     [Doc("For expire: whether the last good backup may expire.")] bool? ReleaseClean = null,
-    [Doc("For expire: the label of the only backup to delete, with the backups that depend on it.")] string? Backup = null) : IApiRequest;
+    [Doc("For expire: the label of the only backup to delete, with the backups that depend on it.")] string? Backup = null,
+    [Doc("For read: the members that are not running, and have written no probe.")] IReadOnlyList<string>? Absent = null) : IApiRequest;
 
 /// <summary>The result of a <see cref="RepositoryRequest"/>.</summary>
 public sealed record RepositoryResponse(

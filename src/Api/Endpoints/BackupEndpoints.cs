@@ -97,7 +97,7 @@ internal static class BackupEndpoints
         if (request.Step == "write") return new(NeedsRestart: await manager.WriteProbeAsync(repository, cancellation));
         if (request.Step == "read")
         {
-            RepositoryContents contents = await manager.ReadProbesAsync(repository, cancellation);
+            RepositoryContents contents = await manager.ReadProbesAsync(repository, request.Absent ?? [], cancellation);
             return new(Backups: contents.Backups.Count, Policy: contents.NewestSettings() is { } used
                 ? new(used.Retention, used.Schedule, used.FullSchedule, used.VerifySchedule, used.RetentionDays)
                 : null);

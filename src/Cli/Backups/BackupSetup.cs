@@ -22,6 +22,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
 
     private readonly BackupClient backups = new(cluster.Api);
     private (string Name, Uri Api)[] members = [];
+    private string[] absent = [];
 
     public async Task RunAsync(RepositoryChoice choice, int? retention, CancellationToken cancellation)
     {
@@ -32,6 +33,9 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         if (WhyRefused(choice, view, state, settings) is { } refusal) throw new CliException(refusal);
         members = [.. GroupSurvey.MembersIn(state).Where(static member => member.HasData).Select(static member => (member.Name, member.Api!))];
         BackupRepository? former = settings.Backup.Repository is { } name ? new(name, node.Raft.DataDirectory, node.Scope) : null;
+        // A broken repository can itself stop a member, so a repair must not need every member.
+        if (former is not null) absent = await FindAbsentAsync(view, cancellation);
+        (string Name, Uri Api)[] running = [.. members.Where(member => !absent.Contains(member.Name))];
         BackupRepository repository = Prepare(choice, former);
         long kept = retention ?? settings.Backup.Retention;
         long lastRun = (await backups.ListAsync(cancellation)).Runs.LastOrDefault()?.Id ?? 0;
@@ -40,9 +44,9 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         BackupPolicy? inherited;
         try
         {
-            terminal.Output.WriteLine($"Checking that {string.Join(", ", members.Select(static member => member.Name))} share the repository {choice.Location}.");
-            bool needsRestart = (await StepAsync("write", repository, members, cancellation)).Any(static answer => answer.NeedsRestart);
-            RepositoryResponse found = (await StepAsync("read", repository, members, cancellation))[0];
+            terminal.Output.WriteLine($"Checking that {string.Join(", ", running.Select(static member => member.Name))} share the repository {choice.Location}.");
+            bool needsRestart = (await StepAsync("write", repository, running, cancellation)).Any(static answer => answer.NeedsRestart);
+            RepositoryResponse found = (await StepAsync("read", repository, running, cancellation))[0];
             (existing, inherited) = (found.Backups, found.Policy);
             // A default must not expire backups. Without recorded settings, all of them and the next one are kept.
             if (retention is null && former?.Location != repository.Location) kept = Math.Max(kept, inherited?.Retention ?? existing + 1);
@@ -64,11 +68,21 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             + (days is null ? "." : $", and the backups for the last {days} days."));
         if (former is null) terminal.Output.WriteLine(DescribeSchedules(inherited));
         if (choice.HasSecrets) terminal.Output.WriteLine("Keep a copy of the credentials outside the cluster. A restore on new machines needs them.");
-        // The primary starts the first backup of a new repository by itself.
-        if (repository == former)
+        if (former is not null && former.Location != repository.Location)
         {
-            BackupInfo? running = (await backups.ListAsync(cancellation)).Runs.LastOrDefault(static run => run is { EndedUnixMs: null, Kind: "full" or "diff" });
-            lastRun = (running ?? await backups.ChangeAsync(existing == 0 ? "full" : "diff", cancellation)).Id - 1;
+            terminal.Output.WriteLine($"The times before the next backup can be recovered only from {former.Location}, with init --from-repo. "
+                + "Keep that repository and its options as long as you need those times.");
+        }
+        if (absent.Length > 0)
+        {
+            terminal.Error.WriteLine($"Warning: These members are not running, and were not checked: {string.Join(", ", absent)}. "
+                + "They fetch the options when they return, and report archive.repository if they cannot use the repository.");
+        }
+        // The primary starts the first backup of a new repository by itself.
+        if (repository == former || (former?.Location == repository.Location && state.FeatureLevel >= FeatureLevels.BackupFindingsLevel))
+        {
+            BackupInfo? open = (await backups.ListAsync(cancellation)).Runs.LastOrDefault(static run => run is { EndedUnixMs: null, Kind: "full" or "diff" });
+            lastRun = (open ?? await backups.ChangeAsync(existing == 0 ? "full" : "diff", cancellation)).Id - 1;
         }
         await backups.FollowAsync(run => run.Id > lastRun && run.Kind is "full" or "diff", terminal, cancellation);
     }
@@ -87,6 +101,15 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         : choice.HasSecrets && node.Raft is { Password: null, Tls: null }
             ? "The credentials would reach the other nodes unencrypted. Set raft.password first; see docs/security.md."
         : null;
+
+    /// <summary>The standbys whose agent or whose PostgreSQL does not run. The cluster notices a lost agent only after a while.</summary>
+    private async Task<string[]> FindAbsentAsync(ClusterView view, CancellationToken cancellation)
+    {
+        bool[] runs = await Task.WhenAll(members.Select(async member => member.Name == view.Leader!.Name
+            || (view.Members.Any(known => known.Name == member.Name && known.State is "running" or "streaming" or "in archive recovery")
+                && await cluster.Api.TryGetAsync(member.Api, "/liveness", cancellation) is not null)));
+        return [.. members.Where((_, index) => !runs[index]).Select(static member => member.Name)];
+    }
 
     /// <summary>Stores the options where the other members copy them from.</summary>
     private BackupRepository Prepare(RepositoryChoice choice, BackupRepository? former)
@@ -159,8 +182,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
 
     private async Task<RepositoryResponse[]> StepAsync(string step, BackupRepository repository, (string Name, Uri Api)[] asked, CancellationToken cancellation)
     {
-        RepositoryResponse[] answers =
-            await Task.WhenAll(asked.Select(member => backups.StepAsync(member.Api, new(step, repository.Name), StepLimit, cancellation)));
+        var request = new RepositoryRequest(step, repository.Name, Absent: absent.Length > 0 ? absent : null);
+        RepositoryResponse[] answers = await Task.WhenAll(asked.Select(member => backups.StepAsync(member.Api, request, StepLimit, cancellation)));
         string[] problems =
         [
             .. asked.Zip(answers).Where(static pair => pair.Second.Problem is not null)

@@ -25,7 +25,9 @@ public static class ArchiveSettings
     /// <exception cref="IOException">The configuration cannot be read.</exception>
     public static async Task<string> ReadAsync(PostgresSettings settings, string name, CancellationToken cancellation)
     {
-        if ((settings.AsPrimary.Parameters.ContainsKey(name) || settings.AsReplica.Parameters.ContainsKey(name))
+        // The files of a server that a full disk has stopped can still name a repository that was replaced since.
+        bool isGenerated = name == "archive_command" && settings.Repository is not null;
+        if ((isGenerated || settings.AsPrimary.Parameters.ContainsKey(name) || settings.AsReplica.Parameters.ContainsKey(name))
             && ServerFiles.Read(settings) is { } files
             && ServerLayers.Resolve(settings, files with { IsStandby = false }).GetValueOrDefault(name) is { } ofPrimary)
             return ofPrimary.Value;

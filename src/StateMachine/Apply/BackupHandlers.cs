@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -33,7 +34,11 @@ internal static class BackupHandlers
             if (state.Backups is not null) context.State = state with { Backups = null };
             return;
         }
-        if (state.Backups is not { } backups || state.Settings.Backup.Repository != before.Settings.Backup.Repository)
+        (string? repository, string? former) = (state.Settings.Backup.Repository, before.Settings.Backup.Repository);
+        // New options, such as new keys, leave the stored backups and the knowledge about them valid.
+        bool isSamePlace = repository == former || (state.FeatureLevel >= FeatureLevels.BackupFindingsLevel
+            && BackupSettings.LocationOf(repository) == BackupSettings.LocationOf(former));
+        if (state.Backups is not { } backups || !isSamePlace)
         {
             context.State = state with { Backups = new(context.Index, context.UnixMs, [], BackupCause.Setup, context.Index) };
             return;
@@ -42,6 +47,7 @@ internal static class BackupHandlers
         if (cause is not null) context.State = state with { Backups = backups with { FullDue = cause, FullDueIndex = context.Index } };
         if (backups.Open is not { } run) return;
         string? why = cause is not (null or BackupCause.Gap) ? $"the {NameText.Words(cause.Value)} has changed the cluster's data"
+            : repository != former ? "the options of the repository have changed"
             : !run.Target.IsValid ? (state.Leader == run.Owner && !state.IsStandbyCluster ? null : $"{run.Owner} is no longer the primary")
             : state.Members.GetValueOrDefault(run.Owner) is not { Presence: MemberPresence.Alive } ? $"{run.Owner} has stopped reporting"
             : null;

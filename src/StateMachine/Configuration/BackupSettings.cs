@@ -47,6 +47,10 @@ public readonly partial record struct BackupSettings(string? Repository, string?
             1000, LeaseTimings.MaxMs, "30min", Dynamic),
     ], Dynamic);
 
+    /// <summary>The directory or the bucket in a value of <c>backup.repository</c>, without the part that identifies the options.</summary>
+    public static string? LocationOf(string? repository) =>
+        repository is not null && repository.LastIndexOf('#') is > 0 and var end ? repository[..end] : repository;
+
     /// <summary>The first time of a schedule after a given time, in Unix milliseconds. Null without a valid schedule.</summary>
     public static long? Next(string? schedule, long? afterUnixMs) =>
         schedule is not null && afterUnixMs is { } after && CronExpression.TryParse(schedule, out CronExpression? cron)

@@ -103,6 +103,18 @@ public sealed class ExpiryRulesTests
     }
 
     [Fact]
+    public void New_options_keep_the_findings_and_a_new_location_does_not()
+    {
+        Take("2F", BackupVerdict.Incomplete);
+        Record(BackupKind.Diff, BackupStatus.Running, "", null);
+        cluster.Accept(new PatchConfig("""{"backup": {"repository": "/r#2"}}""", 0));
+        Assert.Equal(("1F", null, BackupStatus.Interrupted), (Plan(new()).Held?.Label, Backups.FullDue, Backups.Runs[^1].Status));
+
+        cluster.Accept(new PatchConfig("""{"backup": {"repository": "/other#3"}}""", 0));
+        Assert.True(Backups is { Findings: null, Runs: [], FullDue: BackupCause.Setup });
+    }
+
+    [Fact]
     public void Members_of_version_0_5_get_no_finding()
     {
         var run = new BackupRun(BackupKind.Verify, default, new("a"), BackupStatus.Unrestorable) { Finding = new("1F", BackupVerdict.Incomplete) };

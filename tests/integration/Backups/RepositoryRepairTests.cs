@@ -1,0 +1,49 @@
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.IntegrationTests.Setup;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
+using Patroni.Raft.StateMachine.Configuration;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Backups;
+
+/// <summary>A repository can be replaced while a member is down.</summary>
+public sealed class RepositoryRepairTests
+{
+    [Fact]
+    public Task A_move_new_options_and_an_expiry_need_only_the_running_members() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+        string lost = Path.Combine(cluster.Root, "lost"), repository = Path.Combine(cluster.Root, "repository");
+        string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
+        await cluster.MustAsync(["join", token, .. b.Options]);
+        await cluster.MustAsync(["join", token, "--witness", .. cluster["w"].WitnessOptions]);
+        await cluster.SetAsync(a, "synchronous_mode=off");
+        await b.CrashAsync();
+        await cluster.RefusedAsync("Start this node", "backup", "setup", "-c", a.File, "--repo", lost);
+        b.Start();
+        await Wait.UntilAsync("b as a standby", b.StreamsAsync);
+        await cluster.SetUpAsync(a, "--repo", lost);
+
+        await b.CrashAsync();
+        Directory.Move(lost, lost + "-gone");
+        Printed moved = await cluster.BackupAsync(a, "setup", "--repo", repository);
+        Assert.Contains("were not checked: b.", moved.Error);
+        Assert.Contains($"only from {lost}", moved.Output);
+        // With this command, the agent of a stopped server archives the waiting WAL.
+        PostgresSettings stopped = AgentSettings.ForPostgres(b.Configuration, DynamicConfiguration.ReadAccepted((await a.GetAsync("/config")).Body));
+        Assert.Equal(stopped.Repository!.ArchiveCommand, await ArchiveSettings.ReadAsync(stopped, "archive_command", default));
+        await cluster.BackupAsync(a, "verify");
+
+        await cluster.BackupAsync(a, "setup", "--repo", repository, "--option", "job-retry=1");
+        Assert.Equal("full verify diff", string.Join(' ', (await a.GetAsync("/backups")).Json!["runs"]!.AsArray().Select(static run => run!["kind"])));
+        await cluster.BackupAsync(a, "now", "--full");
+        await cluster.BackupAsync(a, "expire", "--keep", "1", "--force");
+        Assert.Single(BackupSteps.FullBackups(repository));
+
+        b.Start();
+        await Wait.UntilAsync("b as a standby", b.StreamsAsync);
+        await cluster.MustAsync("switchover", "-c", a.File, "--candidate", "b", "--force");
+        Assert.True(File.Exists(BackupSteps.Stored(repository, await b.ArchiveRowAsync())));
+    });
+}
