@@ -15,6 +15,12 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     /// <summary>The name of the program, and of its replica and restore methods.</summary>
     public const string Program = "pgbackrest";
 
+    /// <summary>
+    /// Overrides <c>archive-mode=off</c>, with which operators guard their own trial restores. It would reach
+    /// postgresql.auto.conf, and a member would then archive nothing as the primary.
+    /// </summary>
+    internal const string KeepsArchiving = "--archive-mode=preserve";
+
     /// <summary>The exit statuses of <see cref="IsDamage"/>.</summary>
     internal static readonly int[] DamageStatuses = [26, 29, 42, 55, 95];
 
@@ -48,7 +54,7 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     /// <summary>Creates a replica.</summary>
     public ReplicaMethod ReplicaMethod => new()
     {
-        Name = Program, Command = $"{Command} --delta restore", KeepData = true, NoParams = true, NoLeader = true,
+        Name = Program, Command = $"{Command} {KeepsArchiving} --delta restore", KeepData = true, NoParams = true, NoLeader = true,
         AwaitedFile = ConfigFile, Standstill = TimeSpan.FromMinutes(10),
     };
 

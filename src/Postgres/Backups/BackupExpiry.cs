@@ -19,6 +19,6 @@ public static class BackupExpiry
         if (plan.Held is not null) options.Add($"--repo1-retention-diff={BackupSettings.LargestRetention}");
         if (plan.KeepsAllWal) options.AddRange("--repo1-retention-archive-type=full", $"--repo1-retention-archive={plan.Kept}");
         if (label is not null) options.Add($"--set={label}");
-        await tool.RunAsync([.. options, "expire"], cancellation);
+        await tool.ExpireAsync(options, cancellation);
     }
 }

@@ -68,6 +68,8 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         RelationFiles files = await RelationFiles.CheckAsync(
             database => LocalServer.Of(settings with { Database = database }, FileCheckLimit), settings.Database, cancellation);
 
+        if (LabelClock.ZoneFor(await ListLabelsAsync(tool, cancellation), DateTimeOffset.Now) is { } zone) variables["TZ"] = zone;
+
         Begin("waiting for a checkpoint");
         string config = Encode(configJson);
         ChildSpec spec = tool.Spec(
@@ -142,6 +144,14 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         ToolResult result = await Tool.RunAsync(spec, onLine: log, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
         if (!result.IsSuccess) throw new IOException($"{key} failed: {result.Error ?? $"{result.Exit}; its output is in the agent's log on {settings.Name}"}");
+    }
+
+    /// <summary>pgBackRest also compares a new label with the last year of its history of deleted backups.</summary>
+    private static async Task<string[]> ListLabelsAsync(PgBackRest tool, CancellationToken cancellation)
+    {
+        const string History = "backup.history";
+        string? year = (await tool.ListBackupsAsync(cancellation, History)).Where(static name => name.All(char.IsAsciiDigit)).Max();
+        return [.. await tool.ListBackupsAsync(cancellation), .. year is null ? [] : await tool.ListBackupsAsync(cancellation, $"{History}/{year}")];
     }
 
     private static string Encode(string annotation) => Convert.ToBase64String(Encoding.UTF8.GetBytes(annotation));

@@ -12,6 +12,9 @@ namespace Patroni.Raft.Postgres.Backups;
 public sealed partial class PgBackRest(BackupRepository repository)
 {
     private const string Manifest = "backup.manifest";
+
+    // From version 2.60 on, invalid pages make restore and expire fail. Earlier versions warn of the unknown option.
+    private const string PageErrorOption = "checksum-page-error", PageErrorVariable = "PGBACKREST_CHECKSUM_PAGE_ERROR";
     private static readonly Version Oldest = new(2, 41);
 
     private static readonly string[] UsedCommands = ["archive-push", "archive-get", "backup", "expire", "restore"];
@@ -58,7 +61,9 @@ public sealed partial class PgBackRest(BackupRepository repository)
                 --tablespaces=*) tablespaces=${argument#*=} ;;
               esac
             done
-            {{repository.Command}} --pg1-path="$directory" --target-timeline=current $label \
+            # One damaged page must not cost the whole database. The agent reports such pages itself.
+            ! {{BackupRepository.Program}} help restore {{PageErrorOption}} >/dev/null 2>&1 || export {{PageErrorVariable}}=n
+            {{repository.Command}} --pg1-path="$directory" --target-timeline=current {{BackupRepository.KeepsArchiving}} $label \
               ${time:+--type=time "--target=$time"} ${tablespaces:+"--tablespace-map-all=$tablespaces"} restore || exit
             # A new cluster has its own recovery settings, which those of pgBackRest would override.
             [ -z "$label" ] || sed -i '/^restore_command/d; /^recovery_target/d' "$directory/postgresql.auto.conf" || exit
@@ -153,6 +158,15 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <summary>Runs a command on the cluster's stanza, or on another one, and returns the output.</summary>
     public Task<string> RunAsync(string[] arguments, CancellationToken cancellation, string? stanza = null) =>
         RunAsync(Spec(arguments, stanza), null, cancellation);
+
+    /// <summary>Runs the command <c>expire</c>. The agent decides itself which backups must stay because of invalid pages.</summary>
+    public async Task ExpireAsync(IEnumerable<string> options, CancellationToken cancellation)
+    {
+        ToolResult help = await Tool.RunAsync(Spec([]) with { Arguments = ["help", "expire", PageErrorOption] }, cancellation: cancellation);
+        ChildSpec spec = Spec([.. options, "expire"]);
+        if (help.IsSuccess) spec = spec with { Environment = new Dictionary<string, string> { [PageErrorVariable] = "n" } };
+        await RunAsync(spec, null, cancellation);
+    }
 
     /// <summary>Makes one line of a text, without the credentials. An S3 server can repeat the access key in an error.</summary>
     public string Mask(string text) => Options.All.Where(static option => option.Value.Length > 0 && IsSecret(option.Name))

@@ -14,7 +14,7 @@ public sealed class DirectoryRepositoryTests
         (SetupNode a, SetupNode b, SetupNode c) = (cluster["a"], cluster["b"], cluster["c"]);
         string repository = Path.Combine(cluster.Root, "it's 100%p"), options = Path.Combine(cluster.Root, "options");
         const string Secret = "a passphrase = only for #this test";
-        await File.WriteAllTextAsync(options, $"\uFEFF[global]\r\n# Saved on Windows\r\nrepo1-cipher-pass = {Secret}\r\n");
+        await File.WriteAllTextAsync(options, $"\uFEFF[global]\r\n# Saved on Windows\r\nrepo1-cipher-pass = {Secret}\r\narchive-mode=off\r\n");
         string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
         await cluster.MustAsync(["join", token, .. b.Options]);
         Assert.Contains("no WAL is archived", await cluster.WarningsAsync(a));
@@ -27,6 +27,7 @@ public sealed class DirectoryRepositoryTests
         Assert.Equal(["main"], Directory.GetDirectories(Path.Combine(repository, "archive")).Select(Path.GetFileName));
         await cluster.MustAsync(["join", token, .. c.Options]);
         Assert.Matches("Cloned .* with pgbackrest", await File.ReadAllTextAsync(c.RaftDirectory + ".log"));
+        Assert.Equal("on", await c.SqlAsync("SHOW archive_mode"));
         Assert.Equal("", await cluster.WarningsAsync(c));
 
         await Wait.UntilAsync("two quorum standbys", async () => (await b.GetAsync("/quorum")).Status == 200 && (await c.GetAsync("/quorum")).Status == 200);

@@ -93,6 +93,8 @@ public sealed class RecoveryWindowTests
         Assert.True(Directory.Exists(clean), "the last clean backup has expired");
         Assert.True(File.Exists(BackupSteps.Stored(repository, between)), "the WAL after the last clean backup has expired");
         Assert.Contains(Path.GetFileName(clean), (await cluster.BackupAsync(a, "expire", "--release-clean", "--force")).Output);
+        await cluster.MustAsync("restore", "-c", a.File, "--latest", "--force");
+        await cluster.MustAsync("restore", "-c", a.File, "--cancel");
         long start = (long)(await cluster.ListAsync(a))["backups"]![0]!["ended_unix_ms"]! / 1000 + 1;
         await Wait.UntilAsync("the new start of the window", async () => await MetricAsync(a, "patroni_raft_backup_window_start_timestamp_seconds") == start);
         Assert.Equal((long)(await cluster.ListAsync(a))["backups"]![0]!["stored_bytes"]!, await MetricAsync(a, "patroni_raft_backup_stored_bytes"));

@@ -37,6 +37,10 @@ public sealed class RepositoryRepairTests
 
         await cluster.BackupAsync(a, "setup", "--repo", repository, "--option", "job-retry=1");
         Assert.Equal("full verify diff", string.Join(' ', (await a.GetAsync("/backups")).Json!["runs"]!.AsArray().Select(static run => run!["kind"])));
+        // The repository remembers a backup that was taken in Tokyo.
+        DateTime tokyo = DateTime.UtcNow.AddHours(9);
+        string year = Directory.CreateDirectory($"{repository}/backup/main/backup.history/{tokyo:yyyy}").FullName;
+        await File.WriteAllTextAsync($"{year}/{tokyo:yyyyMMdd-HHmmss}F.manifest.gz", "");
         await cluster.BackupAsync(a, "now", "--full");
         await cluster.BackupAsync(a, "expire", "--keep", "1", "--force");
         Assert.Single(BackupSteps.FullBackups(repository));
