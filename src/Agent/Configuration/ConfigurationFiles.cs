@@ -77,10 +77,15 @@ public static class ConfigurationFiles
     }
 
     /// <summary>Reads one value: a list, map or quoted text in YAML's flow form, anything else as it stands (so that *:5432 needs no quotes).</summary>
-    public static SettingValue? ParseValue(string text, string source, ICollection<ConfigurationProblem> problems) =>
-        text.Trim() is ['[' or '{' or '"' or '\'', ..]
-        ? YamlDocumentReader.Read("v: " + text.Trim(), source, problems)?["v"]
-        : YamlDocumentReader.Plain(text.Trim(), 0, source);
+    public static SettingValue? ParseValue(string text, string source, ICollection<ConfigurationProblem> problems)
+    {
+        text = text.Trim();
+        if (text is not ['[' or '{' or '"' or '\'', ..]) return YamlDocumentReader.Plain(text, 0, source);
+        // A list for PostgreSQL can begin with a quoted name, as in search_path="$user", public.
+        bool mayBeList = text.Split('"', 3) is ["", _, var rest] && rest.TrimStart().StartsWith(',');
+        return YamlDocumentReader.Read("v: " + text, source, mayBeList ? [] : problems)?["v"]
+            ?? (mayBeList ? YamlDocumentReader.Plain(text, 0, source) : null);
+    }
 
     private static SettingMap? ReadFile(string path, ICollection<ConfigurationProblem> problems)
     {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.StateMachine.Configuration;
@@ -22,6 +23,9 @@ internal sealed partial class ToolOptions
         new(StringComparer.Ordinal) { [""] = new(StringComparer.Ordinal) };
 
     private readonly Dictionary<(string Command, string Name), Origin> origins = [];
+
+    // Only this option can be repeated. Its first value is in the section.
+    private readonly Dictionary<string, List<string>> furtherExcludes = [];
 
     private enum Origin { Global, Stanza, CommandLine }
 
@@ -80,7 +84,7 @@ internal sealed partial class ToolOptions
         origins[(command, key)] = origin > known ? origin : known;
         if (section.TryAdd(key, value) || section[key] == value) return key;
 
-        if (key == "exclude") section[key] += $"\n{key}={value}";
+        if (key == "exclude") (CollectionsMarshal.GetValueRefOrAddDefault(furtherExcludes, command, out _) ??= []).Add(value);
         else if (origin == Origin.CommandLine || known == Origin.CommandLine || origin == known)
             throw new CliException($"{source}: {key} is given twice. Remove one value.", 2);
         else if (origin == Origin.Stanza) section[key] = value;
@@ -119,7 +123,9 @@ internal sealed partial class ToolOptions
             : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int number)
                 && number is >= 1 and <= BackupSettings.LargestRetention ? number
             : throw new CliException($"repo1-retention-full must be between 1 and {BackupSettings.LargestRetention}.", 2);
-        IEnumerable<string> lines = sections.SelectMany(static section => section.Value.Select(static option => $"{option.Key}={option.Value}\n")
+        IEnumerable<string> lines = sections.SelectMany(section => section.Value
+            .SelectMany(option => (option.Key == "exclude" ? furtherExcludes.GetValueOrDefault(section.Key, []) : [])
+                .Prepend(option.Value).Select(value => $"{option.Key}={value}\n"))
             .Prepend(section.Key.Length == 0 ? "" : $"[global:{section.Key}]\n"));
         return new(location, string.Concat(lines), sections.Values.Any(static options => options.Keys.Any(PgBackRest.IsSecret)))
         {
@@ -134,7 +140,8 @@ internal sealed partial class ToolOptions
             ? $"{key}={Decorated().Match(value).Groups["value"].Value}"
             : line;
 
-    [GeneratedRegex("""^(?:"(?<value>[^"]*)"|'(?<value>[^']*)'|(?<value>.*?))(?:(?:^|\s+)[#;].*)?$""")]
+    // An unquoted value keeps the spaces before a comment, because a search for their beginning takes quadratic time.
+    [GeneratedRegex("""^(?:(?:"(?<value>[^"]*)"|'(?<value>[^']*)')(?:\s+[#;].*)?|(?<value>.*?)(?:(?:^|\s)[#;].*)?)$""")]
     private static partial Regex Decorated();
 
     [GeneratedRegex(@"^\[\s*(?<stanza>[\w.-]+)(?::(?<command>[\w-]+))?\s*\]\s*(?:[#;].*)?$")]

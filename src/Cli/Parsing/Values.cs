@@ -65,7 +65,7 @@ internal static class Values
         {
             's' => TimeSpan.FromSeconds(number),
             'm' => TimeSpan.FromMinutes(number),
-            'h' => TimeSpan.FromHours(number),
+            'h' when number < TimeSpan.MaxValue.TotalHours - 1 => TimeSpan.FromHours(number),
             'd' when number < 100_000 => TimeSpan.FromDays(number),
             _ => null,
         };

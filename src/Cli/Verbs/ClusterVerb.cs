@@ -94,7 +94,9 @@ internal static class ClusterVerb
             return null;
         }
 
+        // A local time at either end of the calendar may have no time in UTC.
         return WrittenTime.Parse(text, DateTimeOffset.Now) is { } written
+            && (written.Offset is not null || (written.Local.Date != DateTime.MinValue && written.Local.Date != DateTime.MaxValue.Date))
             ? new DateTimeOffset(written.Local, written.Offset ?? TimeZoneInfo.Local.GetUtcOffset(written.Local))
             : throw new CliException($"Unable to parse scheduled timestamp ({text}). It should be in an unambiguous format (e.g. ISO 8601)");
     }

@@ -9,6 +9,8 @@ namespace Patroni.Raft.Cli.Verbs;
 /// <param name="Pairs">Single values, PATH=VALUE.</param>
 internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyList<string> Pairs)
 {
+    private const int MaxDepth = 64;
+
     /// <summary>Nothing was asked for: an editor it is.</summary>
     public bool IsEmpty => Replace is null && Apply is null && Pairs.Count == 0;
 
@@ -16,7 +18,9 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
     public bool FromInput => Replace == "-" || Apply == "-";
 
     /// <summary>The document as the cluster will keep it: through JSON, so that "on" from a YAML file is the same true as there.</summary>
-    public static SettingMap Plain(SettingMap document) => SettingJson.ParseObject(SettingJson.Write(document), new List<ConfigurationProblem>())!;
+    /// <exception cref="CliException">The document is nested too deeply.</exception>
+    public static SettingMap Plain(SettingMap document) =>
+        SettingJson.ParseObject(SettingJson.Write(document), new List<ConfigurationProblem>()) ?? throw TooDeep();
 
     /// <summary>The changed document.</summary>
     /// <exception cref="CliException">A file cannot be read, or a pair is none.</exception>
@@ -33,7 +37,8 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
                 throw new CliException(problems.Count > 0 ? problems[0].ToString() : $"Invalid parameter setting {pair}");
             }
 
-            current = Set(current, [.. PathOf(pair[..equals].Trim())], value);
+            string[] path = [.. PathOf(pair[..equals].Trim())];
+            current = path.Length <= MaxDepth ? Set(current, path, value) : throw TooDeep();
         }
 
         return current;
@@ -51,6 +56,8 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
         problems.AddRange(IgnoredSettings.Repeated(read ?? SettingMap.Empty).Select(static twice => twice with { Message = IgnoredSettings.Twice }));
         return problems.Count == 0 ? read! : throw new CliException(string.Join('\n', ConfigurationProblem.Bounded(problems)));
     }
+
+    private static CliException TooDeep() => new($"The configuration would be nested deeper than {MaxDepth} levels. Use a shorter path.");
 
     // Names of parameters may hold dots (extensions' settings), so everything behind postgresql.parameters. is one name.
     private static IEnumerable<string> PathOf(string path) =>
