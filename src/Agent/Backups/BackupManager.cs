@@ -17,6 +17,7 @@ public sealed partial class BackupManager
 {
     private const long InstallEveryMs = 10_000;
     private static readonly TimeSpan LogLimit = TimeSpan.FromSeconds(5), FetchLimit = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan DoctorLimit = TimeSpan.FromSeconds(15);
 
     private readonly ConfigurationStore configuration;
     private readonly ReplicatedCluster cluster;
@@ -59,17 +60,17 @@ public sealed partial class BackupManager
 
     /// <summary>For <c>doctor</c>: why this member could not restore from the archive, or null.</summary>
     public async Task<string?> CheckAsync(CancellationToken cancellation) =>
-        await AuditAsync(SurveyDepth.Backups, cancellation) is { } gap
+        await AuditForDoctorAsync(cancellation) is { } gap
             ? $"{gap}; the primary takes a full backup, which 'patroni-raft backup list' shows"
         : isPrimary() ? await ArchiveAudit.WhyNotFetchedAsync(Repositories.Settings, FetchLimit, cancellation)
         : null;
 
-    /// <summary>For <c>backup list</c>: reads the whole repository again.</summary>
+    /// <summary>For <c>backup list</c>: computes the whole recovery window again.</summary>
     /// <exception cref="IOException">This member is not the primary, or the repository cannot be read.</exception>
     public async Task RefreshAsync(CancellationToken cancellation)
     {
         PgBackRest tool = await Repositories.InstallAsync(RequireRepository(), cancellation);
-        await Monitor.SurveyAsync(tool, SurveyDepth.Everything, cancellation);
+        await Monitor.SurveyAsync(tool, SurveyDepth.Window, cancellation);
     }
 
     /// <summary>For <c>backup expire</c>: deletes backups with their WAL.</summary>
@@ -143,7 +144,9 @@ public sealed partial class BackupManager
                 Start(reading, 0, async stop =>
                 {
                     await ArchiveAudit.ArchiveCommitAsync(Repositories.Settings, stop);
-                    await AuditAsync(Monitor.Status?.Window is [_, ..] ? SurveyDepth.Newest : SurveyDepth.Everything, stop);
+                    await AuditAsync(Monitor.IsCacheOld ? SurveyDepth.Everything
+                        : Monitor.Status?.Window is [_, ..] ? SurveyDepth.Newest
+                        : SurveyDepth.Window, stop);
                 }, ending);
                 break;
         }
@@ -196,6 +199,22 @@ public sealed partial class BackupManager
         await Repositories.InstallAsync(repository, cancellation);
         // A fixed name for operators who run pgBackRest themselves.
         return DurableFile.WriteIfChanged(Path.Combine(repository.Home, "pgbackrest.conf"), File.ReadAllText(repository.ConfigFile));
+    }
+
+    /// <summary>A large repository takes longer than <c>doctor</c> waits. The next audit then lists everything instead.</summary>
+    private async Task<string?> AuditForDoctorAsync(CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        if (isPrimary()) limit.CancelAfter(DoctorLimit);
+        try
+        {
+            return await AuditAsync(SurveyDepth.Everything, limit.Token);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            Monitor.ExpireCache();
+            return await AuditAsync(SurveyDepth.Backups, cancellation);
+        }
     }
 
     /// <summary>Records a gap in the repository, which leads to a full backup.</summary>

@@ -2,12 +2,14 @@ using System.Collections.Immutable;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Backups;
 
@@ -28,7 +30,7 @@ public sealed class BackupMonitor(
     internal const string LeaveRepository =
         "move this cluster to a new path with 'patroni-raft backup setup --repo LOCATION', and keep the old path while you need its backups";
 
-    private const long ArchiverPauseMs = 5_000;
+    private const long ArchiverPauseMs = 5_000, CacheLifeMs = 86_400_000;
 
     // A long backlog is a large directory, so the HA loop does not list it.
     private readonly BackgroundJob<DateTime?> oldestWaiting = jobs.Create<DateTime?>("the check of the unarchived WAL");
@@ -36,6 +38,7 @@ public sealed class BackupMonitor(
     private readonly Lock publishing = new();
     private volatile RepositoryStatus? status;
     private volatile FailedExpiry? failedExpiry;
+    private volatile CachedArchive? cached;
     private long started, published;
 
     /// <summary>The last reading of the cluster's repository. Null on other members than the primary.</summary>
@@ -50,6 +53,9 @@ public sealed class BackupMonitor(
     /// <summary>How long the oldest complete WAL file of the primary has been waiting for the archiver.</summary>
     public long WaitingMs =>
         oldestWaiting.Last?.Value is { } since ? Math.Max(0, (long)(DateTime.UtcNow - since).TotalMilliseconds - (oldestWaiting.AgeMs ?? 0)) : 0;
+
+    /// <summary>Whether the next audit must list everything, so that it sees deleted files.</summary>
+    internal bool IsCacheOld => !(BootClock.NowMs < cached?.EndMs);
 
     private ClusterState State => cluster.Current.State;
 
@@ -82,6 +88,12 @@ public sealed class BackupMonitor(
         };
     }
 
+    /// <summary>Leaves it to the next audit to list everything.</summary>
+    internal void ExpireCache() => cached = cached is { } known ? known with { EndMs = long.MinValue } : null;
+
+    /// <summary>Makes the next reading list all WAL again.</summary>
+    internal void DropCache() => cached = null;
+
     /// <summary>Reports the failure of an expiry until an expiry succeeds.</summary>
     internal void NoteExpiry(BackupRepository repository, string? failure) => failedExpiry = failure is null ? null
         : new(repository.Name, new(ProblemCodes.BackupExpiryFailed,
@@ -93,8 +105,13 @@ public sealed class BackupMonitor(
     {
         (PostgresSettings settings, long number, DateTimeOffset now) =
             (repositories.Settings with { Repository = tool.Repository }, Interlocked.Increment(ref started), DateTimeOffset.UtcNow);
-        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, depth, cancellation, Status?.Survey.Lost);
-        bool readsAllWal = depth == SurveyDepth.Everything;
+        // On another timeline, another primary may have expired backups meanwhile.
+        (string, TimelineId?) subject = (tool.Repository.Name, State.LatestPromotion?.Timeline);
+        CachedArchive archive = depth != SurveyDepth.Everything && cached is { } known && known.Subject == subject ? known
+            : new(subject, new(), BootClock.NowMs + CacheLifeMs);
+        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, depth, cancellation, Status?.Survey.Lost, archive.Cache);
+        if (depth == SurveyDepth.Everything || cached?.Subject != subject) cached = archive;
+        bool readsAllWal = depth >= SurveyDepth.Window;
         List<MemberProblem> problems = [];
         if (survey.DescribeRival(tool.Repository) is { } rival)
             problems.Add(new(ProblemCodes.BackupSecondWriter, $"{rival}, so no backup expires, and a rebuild needs --timeline; {LeaveRepository}"));
@@ -153,6 +170,8 @@ public sealed class BackupMonitor(
         }
         return problems;
     }
+
+    private sealed record CachedArchive((string Repository, TimelineId? Timeline) Subject, ArchiveCache Cache, long EndMs);
 
     private sealed record FailedExpiry(string Repository, MemberProblem Problem);
 }

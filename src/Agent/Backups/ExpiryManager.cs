@@ -40,6 +40,7 @@ internal sealed class ExpiryManager(RepositoryManager repositories, BackupMonito
         if ((WhyRefused(tool, survey, state) ?? plan.Refusal) is { } refusal) return new([], before) { Refusal = refusal };
 
         await BackupExpiry.RunAsync(tool, plan, request.Backup, cancellation);
+        if (tool.ExpiresWalEarly) monitor.DropCache();
         monitor.NoteExpiry(tool.Repository, failure: null);
         IReadOnlyList<StoredBackup> after = (await tool.ReadAsync(cancellation)).Backups;
         return new([.. before.Select(static backup => backup.Label).Except(after.Select(static backup => backup.Label))], after)

@@ -44,7 +44,9 @@ internal sealed class BackupClient(ApiClient api)
         (ApiAnswer? answer, string failure) = await api.TrySendAsync(member, HttpMethod.Post, "/raft/repository", ApiJson.ToTree(request), limit, cancellation);
         if (answer is not null) return answer.As<RepositoryResponse>() ?? new(answer.Unexpected().Message);
         return new(await api.TryGetAsync(member, "/liveness", cancellation) is null ? $"{failure} Start this node, or remove it from the cluster"
-            : $"the repository did not respond within {limit.TotalSeconds} s; check its mount or its server");
+            : $"the repository did not respond within {limit.TotalSeconds} s; " + (request.Step == "list"
+                ? "the primary's first reading of a large repository takes minutes, so repeat the command, and otherwise check the mount or the server"
+                : "check its mount or its server"));
     }
 
     private static T Read<T>(ApiAnswer answer) where T : class => answer.Status switch

@@ -11,7 +11,7 @@ namespace Patroni.Raft.Cli.Doctor;
 /// <summary>The items of the production checklist that concern backups.</summary>
 internal static class BackupChecklist
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(45);
 
     public static async Task<Finding[]> RunAsync(ApiClient api, ClusterView view, bool isStandbyCluster, CancellationToken cancellation)
     {

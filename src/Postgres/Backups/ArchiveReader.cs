@@ -14,58 +14,133 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
 {
     private const int ParallelCalls = 8;
 
+    /// <summary>This many of the newest directories are listed in spite of the cache. A small archive is thus always current.</summary>
+    private const int FreshDirectories = 16;
+
+    /// <summary>What earlier readings have found.</summary>
+    public ArchiveCache Cache { get; init; } = new();
+
+    private string Root => $"archive/{tool.Repository.Stanza}/{id}";
+
     /// <summary>Reads the whole archive.</summary>
     /// <exception cref="IOException">The repository cannot be read.</exception>
-    public Task<ArchiveInventory> ReadAsync(CancellationToken cancellation) => ReadSinceAsync("", null, cancellation);
+    public Task<ArchiveInventory> ReadAsync(CancellationToken cancellation) => ReadAsync("", withOlder: true, null, cancellation);
 
     /// <summary>Reads the segments from a name on, and what <see cref="RivalRules"/> needs of the older WAL.</summary>
     /// <param name="first">The name of the first segment, or a prefix of that name.</param>
+    /// <param name="withOlder">Whether the result has all older segments too. They can come from the cache.</param>
     /// <param name="own">The path of the cluster that asks.</param>
     /// <param name="cancellation">Ends the reading.</param>
     /// <exception cref="IOException">The repository cannot be read.</exception>
-    public async Task<ArchiveInventory> ReadSinceAsync(string first, RecoveryPath? own, CancellationToken cancellation)
+    public async Task<ArchiveInventory> ReadAsync(string first, bool withOlder, RecoveryPath? own, CancellationToken cancellation)
     {
-        (string Name, DateTimeOffset Time)[] top = await tool.ListArchiveAsync(id, cancellation);
+        List<RepositoryEntry> top = [];
+        await tool.ListAsync(Root, recurses: false, top.Add, cancellation);
         // A directory has the first 16 digits of its segments as its name.
         string[] directories = [.. top.Select(static entry => entry.Name)
             .Where(static name => name.Length == 16 && name.All(char.IsAsciiHexDigitUpper)).Order(StringComparer.Ordinal)];
         Dictionary<SegmentRange, DateTimeOffset> times = FilesIn(top);
-        TimelineId[] recorded = [.. times.Keys.Where(file => file.First == 0 && directories is [var oldest, ..]
-            && string.CompareOrdinal(file.Name(segmentBytes), oldest[..8]) > 0).Select(static file => file.Timeline)];
-        List<RecoveryPath> paths = [];
-        foreach (TimelineId[] some in recorded.Chunk(ParallelCalls))
-            paths.AddRange((await Task.WhenAll(some.Select(timeline => ReadPathAsync(timeline, cancellation)))).OfType<RecoveryPath>());
+        List<RecoveryPath> paths = await ReadPathsAsync(times, directories, cancellation);
 
-        IEnumerable<string> wanted = directories.Where(name => string.CompareOrdinal(name, first[..Math.Min(16, first.Length)]) >= 0);
+        bool IsGrowing(string name) => string.CompareOrdinal(name, first[..Math.Min(16, first.Length)]) >= 0;
+        HashSet<string> listed = [.. directories.Where(IsGrowing)];
         if (paths.Append(own).Any(static path => path?.Branches.Any(static branch => branch.Kind == BranchKind.Rebuild) == true))
-            wanted = wanted.Union(directories.GroupBy(static name => name[..8]).Select(static names => names.Last()));
-        WalSet segments = default;
-        foreach (string[] some in wanted.Chunk(ParallelCalls))
+            listed.UnionWith(directories.GroupBy(static name => name[..8]).Select(static names => names.Last()));
+        Dictionary<string, WalDirectory> found = [];
+        if (withOlder)
         {
-            foreach (var entries in await Task.WhenAll(some.Select(name => tool.ListArchiveAsync($"{id}/{name}", cancellation))))
+            // An expiry deletes a part of the oldest directory.
+            listed.UnionWith(directories.Take(1).Concat(directories.TakeLast(FreshDirectories)));
+            foreach (string name in directories.Except(listed).ToArray())
             {
-                Dictionary<SegmentRange, DateTimeOffset> files = FilesIn(entries);
-                var found = new WalSet(files.Keys);
-                foreach (SegmentRange last in found.Ranges.Select(static range => SegmentRange.Of(range.Timeline, range.End - 1)))
-                    times[last] = files[last];
-                segments += found;
+                if (Cache.Directories.TryGetValue($"{id}/{name}", out WalDirectory? known)) found[name] = known;
+                else listed.Add(name);
             }
         }
-        return new(id, segmentBytes, segments, paths.ToImmutableDictionary(static path => path.Timeline), times.ToImmutableDictionary());
+        foreach ((string name, WalDirectory contents) in await ListAsync(listed, directories.Length, cancellation))
+        {
+            found[name] = contents;
+            if (IsGrowing(name)) Cache.Directories.TryRemove($"{id}/{name}", out _);
+            else Cache.Directories[$"{id}/{name}"] = contents;
+        }
+        foreach ((SegmentRange last, DateTimeOffset time) in found.Values.SelectMany(static contents => contents.Times)) times[last] = time;
+        return new(id, segmentBytes, new(found.Values.SelectMany(static contents => contents.Segments.Ranges)),
+            paths.ToImmutableDictionary(static path => path.Timeline), times.ToImmutableDictionary());
     }
 
-    private async Task<RecoveryPath?> ReadPathAsync(TimelineId timeline, CancellationToken cancellation) =>
-        TimelineHistory.Parse(timeline, await tool.ReadArchivedAsync($"{id}/{TimelineHistory.FileName(timeline)}", cancellation)) is { } history
-            ? HistoryMarks.PathOf(history, segmentBytes)
-            : null;
+    /// <summary>A process costs more than a request, so a large part of the archive is listed with all the rest.</summary>
+    private async Task<Dictionary<string, WalDirectory>> ListAsync(HashSet<string> names, int total, CancellationToken cancellation)
+    {
+        Dictionary<string, WalDirectory> found = [];
+        if (names.Count > 2 * FreshDirectories && names.Count > total / 4)
+        {
+            // The entries of one directory follow each other.
+            (string Name, List<RepositoryEntry> Entries) current = ("", []);
+            await tool.ListAsync(Root, recurses: true, entry =>
+            {
+                if (entry.Name.Split('/') is not [var directory, var file] || !names.Contains(directory)) return;
+                if (directory != current.Name) Flush(directory);
+                current.Entries.Add(entry with { Name = file });
+            }, cancellation);
+            Flush("");
+            return found;
 
-    /// <summary>The name of a stored segment continues with a hyphen and its checksum.</summary>
-    private Dictionary<SegmentRange, DateTimeOffset> FilesIn((string Name, DateTimeOffset Time)[] entries)
+            void Flush(string next)
+            {
+                if (current.Entries.Count > 0) found[current.Name] = Summarize(current.Entries);
+                current = (next, []);
+            }
+        }
+        foreach (string[] some in names.Chunk(ParallelCalls))
+        {
+            foreach ((string name, WalDirectory contents) in some.Zip(await Task.WhenAll(some.Select(ListOneAsync)))) found[name] = contents;
+        }
+        return found;
+
+        async Task<WalDirectory> ListOneAsync(string name)
+        {
+            List<RepositoryEntry> entries = [];
+            await tool.ListAsync($"{Root}/{name}", recurses: false, entries.Add, cancellation);
+            return Summarize(entries);
+        }
+    }
+
+    private WalDirectory Summarize(List<RepositoryEntry> entries)
+    {
+        Dictionary<SegmentRange, DateTimeOffset> files = FilesIn(entries);
+        var segments = new WalSet(files.Keys);
+        IEnumerable<SegmentRange> ends = segments.Ranges.Select(static range => SegmentRange.Of(range.Timeline, range.End - 1));
+        return new(segments, [.. ends.Select(last => KeyValuePair.Create(last, files[last]))]);
+    }
+
+    /// <summary>Reads the history files of the timelines after the oldest one that has WAL.</summary>
+    private async Task<List<RecoveryPath>> ReadPathsAsync(
+        Dictionary<SegmentRange, DateTimeOffset> files, string[] directories, CancellationToken cancellation)
+    {
+        SegmentRange[] histories = [.. files.Keys.Where(file => file.First == 0 && directories is [var oldest, ..]
+            && string.CompareOrdinal(file.Name(segmentBytes), oldest[..8]) > 0)];
+        List<RecoveryPath> paths = [];
+        foreach (SegmentRange[] some in histories.Chunk(ParallelCalls))
+            paths.AddRange((await Task.WhenAll(some.Select(file => ReadPathAsync(file.Timeline, files[file], cancellation)))).OfType<RecoveryPath>());
+        return paths;
+    }
+
+    private async Task<RecoveryPath?> ReadPathAsync(TimelineId timeline, DateTimeOffset time, CancellationToken cancellation)
+    {
+        string file = $"{id}/{TimelineHistory.FileName(timeline)}";
+        if (Cache.Paths.TryGetValue((file, time), out RecoveryPath? known)) return known;
+        return TimelineHistory.Parse(timeline, await tool.ReadArchivedAsync(file, cancellation)) is { } history
+            ? Cache.Paths[(file, time)] = HistoryMarks.PathOf(history, segmentBytes)
+            : null;
+    }
+
+    /// <summary>The name of a stored segment continues with a hyphen and its checksum. Empty files are left out.</summary>
+    private Dictionary<SegmentRange, DateTimeOffset> FilesIn(List<RepositoryEntry> entries)
     {
         Dictionary<SegmentRange, DateTimeOffset> files = [];
-        foreach ((string name, DateTimeOffset time) in entries)
+        foreach ((string name, long? bytes, DateTimeOffset time) in entries)
         {
-            if (!name.EndsWith(".tmp", StringComparison.Ordinal) && SegmentRange.Parse(name.Split('-')[0], segmentBytes) is { } file)
+            if (bytes != 0 && !name.EndsWith(".tmp", StringComparison.Ordinal) && SegmentRange.Parse(name.Split('-')[0], segmentBytes) is { } file)
                 files[file] = time;
         }
         return files;

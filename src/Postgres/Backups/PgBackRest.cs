@@ -11,13 +11,14 @@ namespace Patroni.Raft.Postgres.Backups;
 /// <summary>Runs pgBackRest for a repository. Every failure is an <see cref="IOException"/> whose message contains no credential.</summary>
 public sealed partial class PgBackRest(BackupRepository repository)
 {
-    private const string Manifest = "backup.manifest";
+    private const int LongestEntry = 10_000;
 
     // From version 2.60 on, invalid pages make restore and expire fail. Earlier versions warn of the unknown option.
     private const string PageErrorOption = "checksum-page-error", PageErrorVariable = "PGBACKREST_CHECKSUM_PAGE_ERROR";
     private static readonly Version Oldest = new(2, 41);
 
     private static readonly string[] UsedCommands = ["archive-push", "archive-get", "backup", "expire", "restore"];
+    private static readonly string[] JsonOutput = ["--output=json", "--log-level-console=off", "--log-level-stderr=error"];
 
     /// <summary>The limit of each call. pgBackRest itself retries a request to S3 for up to two minutes.</summary>
     public ProgressLimit Limit { get; init; } = new("pgBackRest", TimeSpan.FromMinutes(3));
@@ -27,6 +28,9 @@ public sealed partial class PgBackRest(BackupRepository repository)
 
     /// <summary>False if the operator has set <c>expire-auto=n</c>, so that only <c>backup expire</c> deletes backups.</summary>
     public bool ExpiresAfterBackups => Options.Get("expire-auto", "backup") != "n";
+
+    /// <summary>Whether the operator's options let an expiry delete WAL between the remaining backups.</summary>
+    public bool ExpiresWalEarly => Options.Get("repo1-retention-archive", "expire") is not null;
 
     private SharedOptions Options => new(File.ReadAllText(repository.OptionsFile));
 
@@ -132,28 +136,38 @@ public sealed partial class PgBackRest(BackupRepository repository)
         ReadJsonAsync([$"--set={label}", "info"], null,
             info => RepositoryContents.Parse(info, Mask).Backups.FirstOrDefault(one => one.Label == label), cancellation);
 
-    /// <summary>The entries of a directory below the stanza's archive. Empty files are left out. Only files have a time.</summary>
-    public Task<(string Name, DateTimeOffset Time)[]> ListArchiveAsync(string directory, CancellationToken cancellation) =>
-        ReadJsonAsync(["repo-ls", $"archive/{repository.Stanza}/{directory}"], null, static entries => entries.EnumerateObject()
-            .Where(static entry => !entry.Value.TryGetProperty("size", out JsonElement size) || size.GetInt64() > 0)
-            .Select(static entry => (entry.Name, DateTimeOffset.FromUnixTimeSeconds(
-                entry.Value.TryGetProperty("time", out JsonElement time) ? time.GetInt64() : 0))).ToArray(), cancellation);
+    /// <summary>Lists a directory of the repository. An archive can have millions of files, so the listing is never held in memory.</summary>
+    /// <param name="directory">The path in the repository.</param>
+    /// <param name="recurses">Whether the subdirectories are listed too. Their entries have relative paths as names.</param>
+    /// <param name="found">Receives each entry, on another thread.</param>
+    /// <param name="cancellation">Kills pgBackRest.</param>
+    public async Task ListAsync(string directory, bool recurses, Action<RepositoryEntry> found, CancellationToken cancellation)
+    {
+        string? unread = null;
+        ChildSpec spec = Spec([.. JsonOutput, .. recurses ? (string[])["--recurse"] : [], "repo-ls", directory]) with { LineEnd = '}' };
+        await RunAsync(spec, piece =>
+        {
+            if (unread?.Length > LongestEntry) return;
+            // A brace in a name splits its entry.
+            string text = unread is null ? piece : $"{unread}}}{piece}";
+            RepositoryEntry? entry = RepositoryEntry.Parse(text);
+            unread = entry is null ? text : null;
+            if (entry is not null) found(entry);
+        }, cancellation);
+        if (unread is not null) throw new IOException($"the output of 'pgbackrest repo-ls {directory}' has an unknown format");
+    }
 
-    /// <summary>The names in the stanza's directory of backups, or in the directory of one backup.</summary>
-    public Task<string[]> ListBackupsAsync(CancellationToken cancellation, string label = "") =>
-        ReadJsonAsync(["repo-ls", Path.Combine("backup", repository.Stanza, label)], null,
-            static entries => entries.EnumerateObject().Select(static entry => entry.Name).ToArray(), cancellation);
+    /// <summary>The names in the stanza's directory of backups, or in a directory below it.</summary>
+    public async Task<string[]> ListBackupsAsync(CancellationToken cancellation, string label = "")
+    {
+        List<string> names = [];
+        await ListAsync(Path.Combine("backup", repository.Stanza, label), recurses: false, entry => names.Add(entry.Name), cancellation);
+        return [.. names];
+    }
 
     /// <summary>The text of a file below the stanza's archive.</summary>
     public Task<string> ReadArchivedAsync(string file, CancellationToken cancellation) =>
         RunAsync(["--log-level-console=off", "--log-level-stderr=error", "repo-get", $"archive/{repository.Stanza}/{file}"], cancellation);
-
-    /// <summary>Whether the repository has the manifest of a backup, and as many bytes as pgBackRest stored. No file is read.</summary>
-    public Task<bool> IsCompleteAsync(StoredBackup backup, CancellationToken cancellation) =>
-        ReadJsonAsync(["--recurse", "repo-ls", $"backup/{repository.Stanza}/{backup.Label}"], null, files =>
-            files.TryGetProperty(Manifest, out _) && backup.StoredBytes <= files.EnumerateObject().Sum(static file =>
-                !file.Name.StartsWith(Manifest, StringComparison.Ordinal) && file.Value.TryGetProperty("size", out JsonElement size) ? size.GetInt64() : 0),
-            cancellation);
 
     /// <summary>Runs a command on the cluster's stanza, or on another one, and returns the output.</summary>
     public Task<string> RunAsync(string[] arguments, CancellationToken cancellation, string? stanza = null) =>
@@ -189,7 +203,7 @@ public sealed partial class PgBackRest(BackupRepository repository)
     private async Task<T> ReadJsonAsync<T>(string[] command, string? stanza, Func<JsonElement, T> read, CancellationToken cancellation)
     {
         var json = new StringBuilder();
-        await RunAsync(Spec(["--output=json", "--log-level-console=off", "--log-level-stderr=error", .. command], stanza), line => json.Append(line), cancellation);
+        await RunAsync(Spec([.. JsonOutput, .. command], stanza), line => json.Append(line), cancellation);
         try
         {
             // With a wrong passphrase, the error quotes binary data without escaping it.

@@ -15,7 +15,9 @@ public enum SurveyDepth
     Newest,
     /// <summary>Also the files of all other backups.</summary>
     Backups,
-    /// <summary>Also the many directories of WAL from before the newest backup.</summary>
+    /// <summary>All WAL, of which the older part can come from a cache, and the files of the oldest and the newest backups.</summary>
+    Window,
+    /// <summary>All WAL and the files of all backups.</summary>
     Everything,
 }
 
@@ -27,7 +29,7 @@ public enum SurveyDepth
 public sealed record RepositorySurvey(
     RepositoryContents Contents, RecoveryPath Path, ImmutableArray<StoredBackup> Own, ArchiveInventory? Archive)
 {
-    private const int ParallelCalls = 8;
+    private const int FreshBackups = 8;
 
     private const string Identity = """
         SELECT system_identifier || ' ' || pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())
@@ -43,7 +45,7 @@ public sealed record RepositorySurvey(
     /// <summary>The labels of the backups whose own files are missing or truncated, oldest first.</summary>
     public IReadOnlyList<string> Lost { get; private init; } = [];
 
-    /// <summary>The tablespaces that were created after a backup; after the newest backup only, unless everything was listed.</summary>
+    /// <summary>The tablespaces that were created after a backup; after the newest backup only, unless all WAL was listed.</summary>
     public IReadOnlyList<LateTablespace> LateTablespaces { get; private init; } = [];
 
     /// <summary>What the other cluster has written, or null if there is none.</summary>
@@ -69,10 +71,12 @@ public sealed record RepositorySurvey(
     /// <param name="depth">How much to list.</param>
     /// <param name="cancellation">Ends the reading.</param>
     /// <param name="suspects">The labels of backups whose files are listed at any depth.</param>
+    /// <param name="cache">What earlier readings have found. This reading updates it.</param>
     /// <exception cref="IOException">The repository cannot be read.</exception>
     /// <exception cref="System.Data.Common.DbException">PostgreSQL does not run as a primary.</exception>
     public static async Task<RepositorySurvey> TakeAsync(
-        PostgresSettings settings, PgBackRest tool, SurveyDepth depth, CancellationToken cancellation, IEnumerable<string>? suspects = null)
+        PostgresSettings settings, PgBackRest tool, SurveyDepth depth, CancellationToken cancellation,
+        IEnumerable<string>? suspects = null, ArchiveCache? cache = null)
     {
         RepositoryContents contents = await tool.ReadAsync(cancellation);
         string[] identity;
@@ -85,34 +89,24 @@ public sealed record RepositorySurvey(
         if (!contents.Exists) return new(contents, path, [], null);
         string? id = contents.Archives.LastOrDefault(archive => archive.SystemIdentifier == system)?.Id;
 
-        IEnumerable<StoredBackup> examined = depth != SurveyDepth.Newest ? contents.Backups
-            : contents.Backups.TakeLast(1).Concat(OwnOf(contents.Backups).Take(1));
-        string[] lost = await FindLostAsync(tool, contents.Backups,
-            [.. examined.SelectMany(static backup => backup.References.Append(backup.Label)), .. suspects ?? []], cancellation);
-        StoredBackup[] present = [.. contents.Backups.Where(backup => !backup.References.Append(backup.Label).Any(lost.Contains))];
+        IEnumerable<StoredBackup> examined = depth switch
+        {
+            SurveyDepth.Newest => contents.Backups.TakeLast(1),
+            // A cleaner deletes the oldest files first.
+            SurveyDepth.Window => contents.Backups.Take(1).Concat(contents.Backups.TakeLast(FreshBackups)),
+            _ => contents.Backups,
+        };
+        IEnumerable<string> labels = examined.Concat(OwnOf(contents.Backups).Take(1)).SelectMany(static backup => backup.References.Append(backup.Label));
+        string[] lost = await LostBackups.FindAsync(tool, contents.Backups, labels.Concat(suspects ?? []).ToHashSet(), cancellation);
+        StoredBackup[] present = LostBackups.Without(contents.Backups, lost);
         ImmutableArray<StoredBackup> own = OwnOf(present);
-        string first = depth == SurveyDepth.Everything ? "" : own.FirstOrDefault()?.FirstSegment ?? identity[1][..8];
-        ArchiveInventory? wal = id is null ? null : await new ArchiveReader(tool, id, segmentBytes).ReadSinceAsync(first, path, cancellation);
+        ArchiveInventory? wal = id is null ? null : await new ArchiveReader(tool, id, segmentBytes) { Cache = cache ?? new() }
+            .ReadAsync(own.FirstOrDefault()?.FirstSegment ?? identity[1][..8], withOlder: depth >= SurveyDepth.Window, path, cancellation);
         List<LateTablespace> late = await LateTablespace.FindAsync(
-            settings.DataDir, tool, depth == SurveyDepth.Everything ? own : [.. own.Take(1)], cancellation);
+            settings.DataDir, tool, depth >= SurveyDepth.Window ? own : [.. own.Take(1)], cancellation);
         return new(contents, path, own, wal) { Present = present, Lost = lost, LateTablespaces = late };
 
         ImmutableArray<StoredBackup> OwnOf(IEnumerable<StoredBackup> backups) =>
             RecoveryPlanner.Candidates(backups.Where(backup => backup.ArchiveId == id), path, new());
-    }
-
-    /// <summary>The backups without a directory, and those of the examined backups whose directories lack files.</summary>
-    private static async Task<string[]> FindLostAsync(
-        PgBackRest tool, IReadOnlyList<StoredBackup> backups, HashSet<string> examined, CancellationToken cancellation)
-    {
-        HashSet<string> directories = [.. await tool.ListBackupsAsync(cancellation)];
-        List<string> lost = [];
-        foreach (StoredBackup[] some in backups.Chunk(ParallelCalls))
-        {
-            bool[] areComplete = await Task.WhenAll(some.Select(async backup =>
-                directories.Contains(backup.Label) && (!examined.Contains(backup.Label) || await tool.IsCompleteAsync(backup, cancellation))));
-            lost.AddRange(some.Where((_, index) => !areComplete[index]).Select(static backup => backup.Label));
-        }
-        return [.. lost];
     }
 }

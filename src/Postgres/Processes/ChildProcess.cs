@@ -32,6 +32,8 @@ internal sealed record ChildSpec
 
     /// <summary>Whether a success waits for the end of the output, because a part of a listing would be taken for the whole.</summary>
     internal bool NeedsAllOutput { get; init; }
+    /// <summary>A further character that ends a line of output, for a program that prints a huge listing as one line.</summary>
+    internal char LineEnd { get; init; } = '\n';
     /// <summary>The mark that it gets before it can read its <see cref="Input"/>, or null.</summary>
     internal ArchiveMark? Archives { get; init; }
     /// <summary>Runs after a failure, before <see cref="Tool"/> kills the marked processes that the program has left behind.</summary>

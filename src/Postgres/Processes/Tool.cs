@@ -47,7 +47,7 @@ internal static class Tool
         using (child)
         {
             // Blocking reads of a pipe do not belong on the thread pool.
-            Task<string> output = Task.Factory.StartNew(() => ReadAll(child.Output!, onLine), CancellationToken.None,
+            Task<string> output = Task.Factory.StartNew(() => ReadAll(child.Output!, onLine, spec.LineEnd), CancellationToken.None,
                 TaskCreationOptions.LongRunning, TaskScheduler.Default);
             ProgressLimit progress = spec.Progress ?? new(Path.GetFileName(spec.File), ProgressLimit.CommandStandstill);
             using ProgressMonitor? monitor = timeout is null ? ProgressMonitor.OfProgram(child.Pid, progress, spec.WritesTo) : null;
@@ -93,7 +93,7 @@ internal static class Tool
         for (int step = 0; step < RestSteps && !output.IsCompleted; step++) await Task.WhenAny(output, Task.Delay(RestStep, CancellationToken.None));
     }
 
-    private static string ReadAll(FileStream stream, Action<string>? onLine)
+    private static string ReadAll(FileStream stream, Action<string>? onLine, char lineEnd)
     {
         StringBuilder all = new(), line = new();
         byte[] buffer = new byte[8192];
@@ -117,7 +117,7 @@ internal static class Tool
             if (onLine is null) continue;
             foreach (char c in text)
             {
-                if (c is not ('\n' or '\r'))
+                if (c is not ('\n' or '\r') && c != lineEnd)
                 {
                     line.Append(c);
                     continue;

@@ -68,13 +68,13 @@ public sealed class DamagedRepositoryTests
         Assert.True(Directory.Exists(first), "the automatic backups expired the time before the incidents");
         Assert.Equal("2", await a.SqlAsync("SELECT count(*) FROM orders"));
 
-        // The audit reads no WAL directory from before the newest backup, but it needs the history file of the current timeline.
+        // The audit needs the history file of the current timeline, and doctor lists all older WAL too.
         string history = Directory.GetFiles(repository, "0*.history", SearchOption.AllDirectories).Max()!;
         await a.ArchiveRowAsync();
         await a.SqlAsync("DELETE FROM orders WHERE ctid = (SELECT ctid FROM orders LIMIT 1)");
         string older = Path.Combine(Path.GetDirectoryName(history)!, "0000000100000001");
         await Shell.MustAsync("mkdir", "--mode=0", older);
-        Assert.Equal("", await cluster.WarningsAsync(a));
+        Assert.Contains(Path.GetFileName(older), await cluster.WarningsAsync(a));
         Directory.Delete(older);
         File.Delete(history);
         Assert.Contains($"the archive lacks WAL {Path.GetFileName(history)}", await cluster.WarningsAsync(a));
