@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Backups;
 
 namespace Patroni.Raft.Api.Contracts;
 
@@ -28,7 +29,12 @@ public sealed record StoredBackupInfo(
     [Doc("The size of the databases.")] long Bytes,
     [Doc("The size of the backup's own files in the repository.")] long StoredBytes,
     [Doc("Whether the backup leads to the cluster's current timeline.")] bool IsCurrent,
-    [Doc("Whether the backup has pages with invalid checksums.")] bool HasPageErrors);
+    [Doc("Whether the backup has pages with invalid checksums.")] bool HasPageErrors)
+{
+    /// <summary>Describes a backup.</summary>
+    public static StoredBackupInfo Of(StoredBackup backup, bool isCurrent) => new(backup.Label, backup.IsFull ? "full" : "diff",
+        backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value, backup.Bytes, backup.StoredBytes, isCurrent, backup.HasPageErrors);
+}
 
 /// <summary>A period to any time of which the cluster can be recovered.</summary>
 public sealed record RecoveryPeriod(long StartUnixMs, [Doc("Just before the last archived commit of the period.")] long EndUnixMs);

@@ -125,11 +125,7 @@ internal static class BackupEndpoints
     }
 
     private static RepositoryInfo Describe(RepositoryStatus status) => new(status.ReadAt.ToUnixTimeMilliseconds(),
-        [
-            .. status.Survey.Present.Select(backup => new StoredBackupInfo(
-                backup.Label, backup.IsFull ? "full" : "diff", backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value,
-                backup.Bytes, backup.StoredBytes, status.Survey.Own.Contains(backup), backup.HasPageErrors)),
-        ],
+        [.. status.Survey.Present.Select(backup => StoredBackupInfo.Of(backup, status.Survey.Own.Contains(backup)))],
         status.Window?.Select(static period => new RecoveryPeriod(period.Start.ToUnixTimeMilliseconds(), period.End.ToUnixTimeMilliseconds())).ToArray());
 
     private static BackupInfo Describe(BackupRun run) => new(run.Id, NameText.Words(run.Kind), NameText.Words(run.Cause), run.Owner.Value,

@@ -1,6 +1,8 @@
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.Postgres.Backups;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Values;
 
@@ -36,7 +38,39 @@ internal static class BackupListing
         foreach (BackupProblem problem in backups.Problems) terminal.Error.WriteLine($"Warning: {problem.Message} [{problem.Code}]");
     }
 
-    private static void Print(RepositoryInfo repository, TextWriter output)
+    /// <summary>
+    /// pgBackRest fetches WAL only into a data directory, so the last commit of a period is not known without a cluster.
+    /// The listing names the last segment instead.
+    /// </summary>
+    public static async Task PrintAsync(DetachedRepository source, bool asJson, Terminal terminal, CancellationToken cancellation)
+    {
+        (RepositoryContents contents, string[] lost, ArchiveInventory archive) = await source.ReadAsync(async (tool, contents) => (contents,
+            await LostBackups.FindAsync(tool, contents.Backups, contents.Backups.Select(static backup => backup.Label).ToHashSet(), cancellation),
+            await new ArchiveReader(tool, contents.Backups[^1].ArchiveId, contents.Backups[^1].SegmentBytes).ReadAsync(cancellation)), cancellation);
+        StoredBackup[] present = LostBackups.Without(contents.Backups, lost);
+        RecoveryVerdict verdict = RecoveryPlanner.Plan(present, contents.Archives, archive, new());
+        RecoveryPath? path = verdict is RebuildPlan plan ? archive.PathTo(plan.Timeline) : null;
+        var repository = new RepositoryInfo(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
+            [.. present.Select(backup => StoredBackupInfo.Of(backup, backup.ArchiveId == archive.Id && path?.CanStartFrom(backup) != false))]);
+        foreach (string label in lost) terminal.Error.WriteLine($"Warning: Files of the backup {label} are missing or truncated.");
+        if (verdict is RecoveryRefusal refusal) terminal.Error.WriteLine($"Warning: init --from-repo would refuse: {refusal.Message}");
+        if (asJson)
+        {
+            terminal.Output.WriteLine(SettingJson.Write(ApiJson.ToTree(new BackupsResponse(false, "read without a cluster", [], [], Repository: repository))));
+            return;
+        }
+        PrintBackups(repository, terminal.Output);
+        if (path is null) return;
+        terminal.Output.WriteLine("Recovery window:");
+        foreach ((DateTimeOffset start, DateTimeOffset limit, WalSet wal) in RecoveryWindow.Replayable(present, archive, path))
+        {
+            if (start >= limit) continue;
+            SegmentRange last = SegmentRange.Of(wal.Ranges[^1].Timeline, wal.Ranges[^1].End - 1);
+            terminal.Output.WriteLine($"  {TimeText.Utc(start)} to the last commit up to the WAL segment {archive.Describe(last)}");
+        }
+    }
+
+    private static void PrintBackups(RepositoryInfo repository, TextWriter output)
     {
         output.WriteLine($"Stored backups, as of {TimeText.Utc(repository.ReadUnixMs)}:");
         foreach (StoredBackupInfo backup in repository.Backups)
@@ -46,6 +80,11 @@ internal static class BackupListing
                 + (backup.IsCurrent ? "" : ", does not lead to the current timeline")
                 + (backup.HasPageErrors ? ", invalid page checksums" : ""));
         }
+    }
+
+    private static void Print(RepositoryInfo repository, TextWriter output)
+    {
+        PrintBackups(repository, output);
         output.WriteLine("Recovery window: " + repository.Window switch
         {
             null => "not known yet.",

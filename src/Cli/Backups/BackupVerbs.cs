@@ -15,7 +15,6 @@ internal static class BackupVerbs
     {
         var full = new Option<bool>("--full") { Description = "Take a full backup instead of a differential one" };
         var detach = new Option<bool>("--no-wait") { Description = "Return when the run has started" };
-        Option<string?> format = new Option<string?>("--format", "-f") { Description = "Output format" }.OneOf("pretty", "json");
         Option<int?> keep = Values.Integer("--keep", "Keep only this many full backups, instead of the configured retention");
         var release = new Option<bool>("--release-clean") { Description = "Let the last good backup expire too, although newer backups are damaged" };
         var label = new Option<string?>("--backup") { Description = "Delete only this backup, and the backups that depend on it", HelpName = "LABEL" };
@@ -27,8 +26,7 @@ internal static class BackupVerbs
                 (parsed, backups, stop) => StartAsync(parsed.GetValue(full) ? "full" : "diff", parsed, backups, stop)),
             With(new("verify", "Restore the newest backup into a scratch directory") { detach },
                 (parsed, backups, stop) => StartAsync("verify", parsed, backups, stop)),
-            WithCluster(new("list", "Show the stored backups, the recovery window and the recent runs") { format },
-                (parsed, cluster, stop) => BackupListing.PrintAsync(cluster, parsed.GetValue(format) == "json", terminal, stop)),
+            List(client, terminal),
             WithCluster(new("expire", "Delete the backups and the WAL that the retention no longer keeps") { keep, label, release, force },
                 ExpireAsync),
             With(new("cancel", "Stop the running backup or verification"),
@@ -76,6 +74,30 @@ internal static class BackupVerbs
             if (parsed.GetValue(detach)) terminal.Output.WriteLine(started.Message);
             else await backups.FollowAsync(run => run.Id == started.Id, terminal, cancellation);
         }
+    }
+
+    private static Command List(ClientOptionSet client, Terminal terminal)
+    {
+        Option<string?> format = new Option<string?>("--format", "-f") { Description = "Output format" }.OneOf("pretty", "json");
+        var options = new RepositoryOptions("--repo", "Read this repository without a cluster");
+        var scope = new Option<string?>("--from-cluster")
+        { Description = "With --repo: name of the cluster that took the backups (default: main)", HelpName = "NAME" };
+        Command command = options.AddTo(new("list", "Show the stored backups, the recovery window and the recent runs") { format }, scope);
+        command.SetAction(async (parsed, stop) =>
+        {
+            bool asJson = parsed.GetValue(format) == "json";
+            if (options.Read(parsed, terminal) is { } choice)
+            {
+                using var source = new DetachedRepository(choice, parsed.GetValue(scope) ?? "main", new());
+                await BackupListing.PrintAsync(source, asJson, terminal, stop);
+                return 0;
+            }
+            if (parsed.GetValue(scope) is not null) throw new CliException("--from-cluster requires --repo.", 2);
+            using ClusterClient cluster = (await ClusterVerb.OpenAsync(client, parsed, null, stop)).Cluster;
+            await BackupListing.PrintAsync(cluster, asJson, terminal, stop);
+            return 0;
+        });
+        return command;
     }
 
     private static Command Setup(ClientOptionSet client, Terminal terminal)

@@ -39,57 +39,36 @@ internal sealed record RecoveryChoice(RepositoryChoice Repository, DateTimeOffse
 /// <summary>Fills the first node of a new cluster from a repository. It only reads, because the old cluster may still use the repository.</summary>
 internal sealed class RepositorySource(RecoveryChoice choice, string scope, AgentUser user) : IDisposable
 {
-    // The new cluster must not write to the old cluster's archive.
-    private const string Detach = """
-        {"backup": null, "pause": null, "standby_cluster": null, "postgresql": {"recovery_conf": null, "create_replica_methods": null,
-         "parameters": {"archive_mode": "on", "archive_command": "/bin/true", "archive_library": null, "restore_command": null}}}
-        """;
-
-    private readonly BackupRepository repository = new(choice.Repository.Location + "#",
-        user.Run(static () => Directory.CreateTempSubdirectory("patroni-raft-").FullName), choice.Scope ?? scope);
+    private readonly DetachedRepository source = new(choice.Repository, choice.Scope ?? scope, user);
+    private ImmutableArray<string> inheritance = [];
     private RebuildPlan plan = null!;
     private ArchiveInventory archive = null!;
 
     private StoredBackup Newest => plan.Backups[0];
 
     /// <summary>Chooses the backup and checks its WAL. Returns the PostgreSQL version.</summary>
-    public Task<int> ChooseAsync(CancellationToken cancellation) => user.RunAsync(async () =>
+    public Task<int> ChooseAsync(CancellationToken cancellation) => source.ReadAsync(async (tool, contents) =>
     {
-        var tool = new PgBackRest(repository);
-        try
-        {
-            tool.SaveOptions(SharedOptions.ParallelMark + choice.Repository.Text);
-            tool.Configure(repository.Home);
-            await tool.CheckAsync(cancellation);
-            RepositoryContents contents = await tool.ReadAsync(cancellation);
-            if (contents.Backups.Count == 0)
-            {
-                throw new CliException($"{repository.Location} has no backup of the cluster {repository.Scope}. "
-                    + "Check the path, and name the cluster that took the backups with --from-cluster.");
-            }
-            var request = new RecoveryRequest(choice.Time, choice.Timeline, choice.Backup) { Position = choice.Position };
-            StoredBackup newest = RecoveryPlanner.Newest(contents.Backups, request)
-                ?? throw new CliException(RecoveryPlanner.NoBackup(contents.Backups, request, default).Message);
-            archive = await new ArchiveReader(tool, newest.ArchiveId, newest.SegmentBytes).ReadAsync(cancellation);
-            RecoveryVerdict verdict = RecoveryPlanner.Plan(contents.Backups, contents.Archives, archive, request);
-            plan = verdict as RebuildPlan ?? throw new CliException(((RecoveryRefusal)verdict).Message);
-            return choice is { Time: null, Position: null, AcceptsDataLoss: false } && plan.Missing.Ranges is [var hole, ..]
-                ? throw new CliException($"The archive lacks WAL {hole.Describe(archive.SegmentBytes)}, and has later WAL. "
-                    + "Put the files back, or add --accept-data-loss to stop there.")
-                : Newest.Major;
-        }
-        catch (IOException error)
-        {
-            throw new CliException($"{ErrorText.Of(error)}. Check the location and the options of the repository.");
-        }
-    });
+        var request = new RecoveryRequest(choice.Time, choice.Timeline, choice.Backup) { Position = choice.Position };
+        StoredBackup newest = RecoveryPlanner.Newest(contents.Backups, request)
+            ?? throw new CliException(RecoveryPlanner.NoBackup(contents.Backups, request, default).Message);
+        archive = await new ArchiveReader(tool, newest.ArchiveId, newest.SegmentBytes).ReadAsync(cancellation);
+        RecoveryVerdict verdict = RecoveryPlanner.Plan(contents.Backups, contents.Archives, archive, request);
+        plan = verdict as RebuildPlan ?? throw new CliException(((RecoveryRefusal)verdict).Message);
+        return choice is { Time: null, Position: null, AcceptsDataLoss: false } && plan.Missing.Ranges is [var hole, ..]
+            ? throw new CliException($"The archive lacks WAL {hole.Describe(archive.SegmentBytes)}, and has later WAL. "
+                + "Put the files back, or add --accept-data-loss to stop there.")
+            : Newest.Major;
+    }, cancellation);
 
     /// <summary>Puts the backup's dynamic configuration into the settings of a new cluster.</summary>
     /// <exception cref="CliException">This machine has too little memory for that configuration.</exception>
     public SettingMap AddSettings(SettingMap shared)
     {
         SettingMap bootstrap = shared.Section("bootstrap"), old = SettingJson.ParseObject(Newest.Configuration ?? "{}", []) ?? SettingMap.Empty;
-        SettingMap dynamic = bootstrap.Section("dcs").Merge(old).Merge(SettingJson.ParseObject(Detach, [])!);
+        bool isCopy = source.Repository.Scope != scope;
+        SettingMap dynamic = InheritedSettings.Apply(bootstrap.Section("dcs").Merge(old), isCopy);
+        inheritance = [.. InheritedSettings.Describe(old, isCopy)];
         SettingMap parameters = choice.Parameters.Aggregate(dynamic.Section("postgresql.parameters"), static (map, chosen) =>
             map.Entries.Select(static entry => entry.Key).Where(key => key.Equals(chosen.Key, StringComparison.OrdinalIgnoreCase))
                 .Aggregate(map, static (rest, key) => rest.Without(key)).With(chosen.Key, Generation.ConfigurationTemplate.Text(chosen.Value)));
@@ -116,7 +95,7 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
         if ((await user.RunAsync(() => ParameterTrial.RunAsync(settings, choice.Parameters, cancellation))).Refused is [var refused, ..])
             throw new CliException($"--pg {refused.Name}: {refused.Reason}.", 2);
         foreach (string data in plan.LeftOut) terminal.Error.WriteLine($"Warning: The recovery leaves out {data}.");
-        var recovery = new RebuildRecovery(repository, settings, choice, plan, archive, terminal);
+        var recovery = new RebuildRecovery(source.Repository, settings, choice, plan, archive, terminal);
 
         using var interrupted = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         void Interrupt(PosixSignalContext signal)
@@ -130,8 +109,9 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
         BootstrapResult result = await user.RunAsync(() => recovery.RunAsync(interrupted.Token));
         if (result is BootstrapResult.Failed failed) throw new CliException(user.Run(() => recovery.Explain(failed)));
         terminal.Output.WriteLine($"The new cluster has the dynamic configuration of {TimeText.Utc(Newest.Ended)}, and any subscriptions are disabled.");
+        foreach (string line in inheritance) terminal.Output.WriteLine($"  {line}");
         terminal.Output.WriteLine("It does not write to the repository. After the other nodes have joined, run 'patroni-raft backup setup'.");
     }
 
-    public void Dispose() => user.DoAsync(() => Task.Run(() => Directory.Delete(repository.RaftDirectory, recursive: true))).GetAwaiter().GetResult();
+    public void Dispose() => source.Dispose();
 }

@@ -49,5 +49,21 @@ public sealed class RepositoryRepairTests
         await Wait.UntilAsync("b as a standby", b.StreamsAsync);
         await cluster.MustAsync("switchover", "-c", a.File, "--candidate", "b", "--force");
         Assert.True(File.Exists(BackupSteps.Stored(repository, await b.ArchiveRowAsync())));
+
+        // The manual's off-site copy, and then the loss of the whole site.
+        string offsite = Path.Combine(cluster.Root, "offsite"), last = await b.ArchiveRowAsync();
+        await cluster.SetAsync(b, "slots.feed.type=physical");
+        await cluster.BackupAsync(b, "now");
+        foreach (string part in new[] { "backup", "archive" })
+            await Shell.MustAsync("rsync", "--archive", "--delete-after", "--mkpath", $"{repository}/{part}/", $"{offsite}/{part}/");
+        foreach (SetupNode node in new[] { a, b, cluster["w"] }) await node.CrashAsync();
+        Directory.Move(repository, repository + "-gone");
+
+        string listing = (await cluster.MustAsync("backup", "list", "--repo", offsite)).Output;
+        Assert.Matches($@"(?s){BackupSteps.FullBackups(offsite)[0]} .*Recovery window:\n  \d.* WAL segment {last[..8]}", listing);
+        SetupNode copy = cluster["copy"];
+        Printed rebuilt = await cluster.MustAsync(["init", "staging", "--from-repo", offsite, "--from-cluster", "main", .. copy.Options]);
+        Assert.Matches("Not inherited: .*slots", rebuilt.Output);
+        Assert.Equal(("2", null), (await copy.SqlAsync("SELECT count(*) FROM orders"), (await copy.GetAsync("/config")).Json!["slots"]));
     });
 }

@@ -1,0 +1,35 @@
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Backups;
+
+namespace Patroni.Raft.Cli.Backups;
+
+/// <summary>Opens a repository without a cluster. The options are in a private temporary directory.</summary>
+internal sealed class DetachedRepository(RepositoryChoice choice, string scope, AgentUser user) : IDisposable
+{
+    public BackupRepository Repository { get; } =
+        new(choice.Location + "#", user.Run(static () => Directory.CreateTempSubdirectory("patroni-raft-").FullName), scope);
+
+    /// <summary>Reads the list of backups, and passes it on to further reading, all as the agent's user.</summary>
+    /// <exception cref="CliException">The repository cannot be read, or has no backup of the cluster.</exception>
+    public Task<T> ReadAsync<T>(Func<PgBackRest, RepositoryContents, Task<T>> read, CancellationToken cancellation) => user.RunAsync(async () =>
+    {
+        var tool = new PgBackRest(Repository);
+        try
+        {
+            tool.SaveOptions(SharedOptions.ParallelMark + choice.Text);
+            tool.Configure(Repository.Home);
+            await tool.CheckAsync(cancellation);
+            RepositoryContents contents = await tool.ReadAsync(cancellation);
+            return contents.Backups.Count > 0 ? await read(tool, contents)
+                : throw new CliException($"{Repository.Location} has no backup of the cluster {scope}. "
+                    + "Check the path, and name the cluster that took the backups with --from-cluster.");
+        }
+        catch (IOException error)
+        {
+            throw new CliException($"{ErrorText.Of(error)}. Check the location and the options of the repository.");
+        }
+    });
+
+    public void Dispose() => user.DoAsync(() => Task.Run(() => Directory.Delete(Repository.RaftDirectory, recursive: true))).GetAwaiter().GetResult();
+}
