@@ -80,8 +80,12 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
         RecoveryConf = ServerParameters.None.Add("restore_command", RestoreCommandFor(purpose)),
     };
 
-    /// <summary>The <c>restore_command</c> of a copy. It runs in the copy, whereas the configuration file names the live data directory.</summary>
-    public string RestoreCommandFor(string purpose) => $"{CommandFor(purpose).Replace("%", "%%")} --pg1-path=\"$PWD\" archive-get %f \"%p\"";
+    /// <summary>
+    /// The <c>restore_command</c> of a copy. It runs in the copy, whereas the configuration file names the live data
+    /// directory.
+    /// </summary>
+    public string RestoreCommandFor(string purpose) =>
+        $"{CommandFor(purpose).Replace("%", "%%")} --pg1-path=\"$PWD\" archive-get %f \"%p\"";
 
     /// <summary>
     /// The command for a copy. With <c>archive-async</c>, a shared lock would make the copy and the live archiver wait

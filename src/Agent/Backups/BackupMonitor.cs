@@ -141,7 +141,8 @@ public sealed class BackupMonitor(
             ? [.. window.SkipLast(1), last with { End = newest.End }]
             : null;
 
-    private async Task<List<MemberProblem>> FindDamageAsync(PostgresSettings settings, RepositorySurvey survey, CancellationToken cancellation)
+    private async Task<List<MemberProblem>> FindDamageAsync(
+        PostgresSettings settings, RepositorySurvey survey, CancellationToken cancellation)
     {
         List<MemberProblem> problems = [];
         if (survey.Lost is [var oldest, ..])
@@ -154,12 +155,14 @@ public sealed class BackupMonitor(
         if (survey.Own is not [var newest, ..]) return problems;
         ImmutableArray<BackupFinding>? findings = State.Backups?.Findings;
         string member = newest.Member ?? "the primary";
-        string remedy = (DamageRules.LastGood(survey.Present, survey.Own, findings) is { } good ? $"the last good backup {good.Label} does not expire; " : "")
+        StoredBackup? good = DamageRules.LastGood(survey.Present, survey.Own, findings);
+        string remedy = (good is null ? "" : $"the last good backup {good.Label} does not expire; ")
             + "switch over to an intact replica, run 'patroni-raft backup now --full', and then reinit the damaged member";
         if (newest.HasPageErrors)
         {
             string relations = await DamagedRelations.DescribeAsync(settings, newest.Label, cancellation);
-            problems.Add(new(ProblemCodes.BackupChecksum, $"the backup {newest.Label} found invalid page checksums on {member} in {relations}; {remedy}"));
+            problems.Add(new(ProblemCodes.BackupChecksum,
+                $"the backup {newest.Label} found invalid page checksums on {member} in {relations}; {remedy}"));
         }
         if (DamageRules.LacksFiles(newest, findings))
         {

@@ -66,7 +66,10 @@ internal sealed partial class BackupWork(ConfigurationStore configuration, Repli
         };
     }
 
-    /// <summary>Returns a part of the run's description. A failed expiry is no failed backup, whose repetition would fill the repository.</summary>
+    /// <summary>
+    /// Returns a part of the run's description. A failed expiry is no failed backup, whose repetition would fill the
+    /// repository.
+    /// </summary>
     private async Task<string> ExpireAsync(PgBackRest tool, BackupFinding? finding, CancellationToken cancellation)
     {
         try

@@ -33,7 +33,8 @@ public sealed record StoredBackupInfo(
 {
     /// <summary>Describes a backup.</summary>
     public static StoredBackupInfo Of(StoredBackup backup, bool isCurrent) => new(backup.Label, backup.IsFull ? "full" : "diff",
-        backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value, backup.Bytes, backup.StoredBytes, isCurrent, backup.HasPageErrors);
+        backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value, backup.Bytes, backup.StoredBytes,
+            isCurrent, backup.HasPageErrors);
 }
 
 /// <summary>A period to any time of which the cluster can be recovered.</summary>

@@ -45,7 +45,8 @@ internal sealed class BackupClient(ApiClient api)
         if (answer is not null) return answer.As<RepositoryResponse>() ?? new(answer.Unexpected().Message);
         return new(await api.TryGetAsync(member, "/liveness", cancellation) is null ? $"{failure} Start this node, or remove it from the cluster"
             : $"the repository did not respond within {limit.TotalSeconds} s; " + (request.Step == "list"
-                ? "the primary's first reading of a large repository takes minutes, so repeat the command, and otherwise check the mount or the server"
+                ? "the primary's first reading of a large repository takes minutes, so repeat the command, "
+                    + "and otherwise check the mount or the server"
                 : "check its mount or its server"));
     }
 

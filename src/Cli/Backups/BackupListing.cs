@@ -44,19 +44,25 @@ internal static class BackupListing
     /// </summary>
     public static async Task PrintAsync(DetachedRepository source, bool asJson, Terminal terminal, CancellationToken cancellation)
     {
-        (RepositoryContents contents, string[] lost, ArchiveInventory archive) = await source.ReadAsync(async (tool, contents) => (contents,
-            await LostBackups.FindAsync(tool, contents.Backups, contents.Backups.Select(static backup => backup.Label).ToHashSet(), cancellation),
-            await new ArchiveReader(tool, contents.Backups[^1].ArchiveId, contents.Backups[^1].SegmentBytes).ReadAsync(cancellation)), cancellation);
+        (RepositoryContents contents, string[] lost, ArchiveInventory archive) = await source.ReadAsync(async (tool, found) =>
+        {
+            HashSet<string> labels = [.. found.Backups.Select(static backup => backup.Label)];
+            StoredBackup newest = found.Backups[^1];
+            return (found, await LostBackups.FindAsync(tool, found.Backups, labels, cancellation),
+                await new ArchiveReader(tool, newest.ArchiveId, newest.SegmentBytes).ReadAsync(cancellation));
+        }, cancellation);
         StoredBackup[] present = LostBackups.Without(contents.Backups, lost);
         RecoveryVerdict verdict = RecoveryPlanner.Plan(present, contents.Archives, archive, new());
         RecoveryPath? path = verdict is RebuildPlan plan ? archive.PathTo(plan.Timeline) : null;
         var repository = new RepositoryInfo(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
-            [.. present.Select(backup => StoredBackupInfo.Of(backup, backup.ArchiveId == archive.Id && path?.CanStartFrom(backup) != false))]);
+            [.. present.Select(backup =>
+                StoredBackupInfo.Of(backup, backup.ArchiveId == archive.Id && path?.CanStartFrom(backup) != false))]);
         foreach (string label in lost) terminal.Error.WriteLine($"Warning: Files of the backup {label} are missing or truncated.");
         if (verdict is RecoveryRefusal refusal) terminal.Error.WriteLine($"Warning: init --from-repo would refuse: {refusal.Message}");
         if (asJson)
         {
-            terminal.Output.WriteLine(SettingJson.Write(ApiJson.ToTree(new BackupsResponse(false, "read without a cluster", [], [], Repository: repository))));
+            var response = new BackupsResponse(false, "read without a cluster", [], [], Repository: repository);
+            terminal.Output.WriteLine(SettingJson.Write(ApiJson.ToTree(response)));
             return;
         }
         PrintBackups(repository, terminal.Output);

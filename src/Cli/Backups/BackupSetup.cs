@@ -44,7 +44,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         BackupPolicy? inherited;
         try
         {
-            terminal.Output.WriteLine($"Checking that {string.Join(", ", running.Select(static member => member.Name))} share the repository {choice.Location}.");
+            terminal.Output.WriteLine(
+                $"Checking that {string.Join(", ", running.Select(static member => member.Name))} share the repository {choice.Location}.");
             bool needsRestart = (await StepAsync("write", repository, running, cancellation)).Any(static answer => answer.NeedsRestart);
             RepositoryResponse found = (await StepAsync("read", repository, running, cancellation))[0];
             (existing, inherited) = (found.Backups, found.Policy);
@@ -81,7 +82,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         // The primary starts the first backup of a new repository by itself.
         if (repository == former || (former?.Location == repository.Location && state.FeatureLevel >= FeatureLevels.BackupFindingsLevel))
         {
-            BackupInfo? open = (await backups.ListAsync(cancellation)).Runs.LastOrDefault(static run => run is { EndedUnixMs: null, Kind: "full" or "diff" });
+            BackupInfo? open = (await backups.ListAsync(cancellation)).Runs
+                .LastOrDefault(static run => run is { EndedUnixMs: null, Kind: "full" or "diff" });
             lastRun = (open ?? await backups.ChangeAsync(existing == 0 ? "full" : "diff", cancellation)).Id - 1;
         }
         await backups.FollowAsync(run => run.Id > lastRun && run.Kind is "full" or "diff", terminal, cancellation);
@@ -183,7 +185,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
     private async Task<RepositoryResponse[]> StepAsync(string step, BackupRepository repository, (string Name, Uri Api)[] asked, CancellationToken cancellation)
     {
         var request = new RepositoryRequest(step, repository.Name, Absent: absent.Length > 0 ? absent : null);
-        RepositoryResponse[] answers = await Task.WhenAll(asked.Select(member => backups.StepAsync(member.Api, request, StepLimit, cancellation)));
+        RepositoryResponse[] answers =
+            await Task.WhenAll(asked.Select(member => backups.StepAsync(member.Api, request, StepLimit, cancellation)));
         string[] problems =
         [
             .. asked.Zip(answers).Where(static pair => pair.Second.Problem is not null)

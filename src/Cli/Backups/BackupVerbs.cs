@@ -16,8 +16,10 @@ internal static class BackupVerbs
         var full = new Option<bool>("--full") { Description = "Take a full backup instead of a differential one" };
         var detach = new Option<bool>("--no-wait") { Description = "Return when the run has started" };
         Option<int?> keep = Values.Integer("--keep", "Keep only this many full backups, instead of the configured retention");
-        var release = new Option<bool>("--release-clean") { Description = "Let the last good backup expire too, although newer backups are damaged" };
-        var label = new Option<string?>("--backup") { Description = "Delete only this backup, and the backups that depend on it", HelpName = "LABEL" };
+        var release = new Option<bool>("--release-clean")
+        { Description = "Let the last good backup expire too, although newer backups are damaged" };
+        var label = new Option<string?>("--backup")
+        { Description = "Delete only this backup, and the backups that depend on it", HelpName = "LABEL" };
         Option<bool> force = ClusterVerb.Force();
         root.Subcommands.Add(new("backup", "Set up, take and verify backups")
         {
@@ -49,7 +51,8 @@ internal static class BackupVerbs
 
         async Task ExpireAsync(ParseResult parsed, ClusterClient cluster, CancellationToken cancellation)
         {
-            var request = new RepositoryRequest("expire", Keep: parsed.GetValue(keep), ReleaseClean: parsed.GetValue(release), Backup: parsed.GetValue(label));
+            var request = new RepositoryRequest("expire",
+                Keep: parsed.GetValue(keep), ReleaseClean: parsed.GetValue(release), Backup: parsed.GetValue(label));
             if (request is { Keep: not null, Backup: not null }) throw new CliException("--keep and --backup are mutually exclusive.", 2);
             if (request.Keep is < 1 or > BackupSettings.LargestRetention)
                 throw new CliException($"--keep must be between 1 and {BackupSettings.LargestRetention}.", 2);

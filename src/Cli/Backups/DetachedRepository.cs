@@ -1,4 +1,3 @@
-using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Backups;
 
@@ -12,7 +11,8 @@ internal sealed class DetachedRepository(RepositoryChoice choice, string scope, 
 
     /// <summary>Reads the list of backups, and passes it on to further reading, all as the agent's user.</summary>
     /// <exception cref="CliException">The repository cannot be read, or has no backup of the cluster.</exception>
-    public Task<T> ReadAsync<T>(Func<PgBackRest, RepositoryContents, Task<T>> read, CancellationToken cancellation) => user.RunAsync(async () =>
+    public Task<T> ReadAsync<T>(
+        Func<PgBackRest, RepositoryContents, Task<T>> read, CancellationToken cancellation) => user.RunAsync(async () =>
     {
         var tool = new PgBackRest(Repository);
         try
@@ -31,5 +31,6 @@ internal sealed class DetachedRepository(RepositoryChoice choice, string scope, 
         }
     });
 
-    public void Dispose() => user.DoAsync(() => Task.Run(() => Directory.Delete(Repository.RaftDirectory, recursive: true))).GetAwaiter().GetResult();
+    public void Dispose() =>
+        user.DoAsync(() => Task.Run(() => Directory.Delete(Repository.RaftDirectory, recursive: true))).GetAwaiter().GetResult();
 }

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging.Abstractions;
-using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Processes;
@@ -33,11 +32,15 @@ internal sealed class RebuildRecovery(BackupRepository repository, PostgresSetti
         while (true)
         {
             StoredBackup backup = candidates[0];
-            terminal.Output.WriteLine($"Restoring the backup {backup.Label} ({backup.Bytes >> 20} MiB), and replaying timeline {plan.Timeline} to {target}.");
-            if (backup.Damage is { } damage) terminal.Error.WriteLine($"Warning: This backup {damage}. To start from an older backup, use --backup.");
+            terminal.Output.WriteLine($"Restoring the backup {backup.Label} ({backup.Bytes >> 20} MiB), "
+                + $"and replaying timeline {plan.Timeline} to {target}.");
+            if (backup.Damage is { } damage)
+                terminal.Error.WriteLine($"Warning: This backup {damage}. To start from an older backup, use --backup.");
             List<string> warnings = [];
-            var controller = new InstanceController(settings.DataDir, settings.Binary("postgres"), LogFile, NullLogger<InstanceController>.Instance);
-            var bootstrap = new Bootstrap(settings with { CustomBootstrap = MethodFor(backup, fetch, target) }, controller, NullLogger<Bootstrap>.Instance)
+            var controller = new InstanceController(
+                settings.DataDir, settings.Binary("postgres"), LogFile, NullLogger<InstanceController>.Instance);
+            PostgresSettings restoring = settings with { CustomBootstrap = MethodFor(backup, fetch, target) };
+            var bootstrap = new Bootstrap(restoring, controller, NullLogger<Bootstrap>.Instance)
             {
                 Stalled = terminal.Error.WriteLine,
                 CopyWarning = warnings.Add,
@@ -49,7 +52,8 @@ internal sealed class RebuildRecovery(BackupRepository repository, PostgresSetti
                     return bootstrap.Abandon($"the history file of the new timeline {timeline} is missing or damaged");
                 try
                 {
-                    if (target.Time is null || bootstrap.Unusable is not { } unusable || await FindEarlierStopAsync(end, cancellation) is not { } stop)
+                    if (target.Time is null || bootstrap.Unusable is not { } unusable
+                        || await FindEarlierStopAsync(end, cancellation) is not { } stop)
                         return Finish(bootstrap, timeline, end, warnings) ?? result;
                     terminal.Output.WriteLine(EarlierStop.Announce(unusable, stop));
                     target = RecoveryTarget.AtPosition(stop);
@@ -62,7 +66,8 @@ internal sealed class RebuildRecovery(BackupRepository repository, PostgresSetti
             }
             else if (candidates.Length > 1 && BackupRepository.IsDamage(bootstrap.MethodStatus))
             {
-                terminal.Error.WriteLine($"Warning: The backup {backup.Label} is damaged: {((BootstrapResult.Failed)result).Reason.TrimEnd('.')}.");
+                terminal.Error.WriteLine(
+                    $"Warning: The backup {backup.Label} is damaged: {((BootstrapResult.Failed)result).Reason.TrimEnd('.')}.");
                 candidates = RecoveryPlanner.AfterDamage(candidates);
             }
             else
@@ -87,11 +92,13 @@ internal sealed class RebuildRecovery(BackupRepository repository, PostgresSetti
         return $"The restore failed: {reason}.{(File.Exists(LogFile) ? $" See {LogFile}." : "")} "
             + (failed.MovedTo is null ? "" : $"You can delete the incomplete data in {failed.MovedTo}. ")
             + (occupied is not null ? "Run the command on another machine."
-                : $"Remove the cause, and repeat the command. {target} To start from another backup, use --backup. To change a parameter, use --pg.");
+                : $"Remove the cause, and repeat the command. {target} "
+                    + "To start from another backup, use --backup. To change a parameter, use --pg.");
     }
 
     private Task<Lsn?> FindEarlierStopAsync(TimelineSwitch end, CancellationToken cancellation) =>
-        new EarlierStop(settings.DataDir, repository.RestoreCommandFor(RebuildFetcher.Purpose), archive.PathTo(plan.Timeline), archive.SegmentBytes)
+        new EarlierStop(settings.DataDir, repository.RestoreCommandFor(RebuildFetcher.Purpose),
+            archive.PathTo(plan.Timeline), archive.SegmentBytes)
             .FindAsync(end.SwitchPoint, cancellation);
 
     /// <summary>Marks and describes the recovered data. Returns a failure if the data lacks more than was announced.</summary>
@@ -116,9 +123,10 @@ internal sealed class RebuildRecovery(BackupRepository repository, PostgresSetti
     private CustomBootstrap MethodFor(StoredBackup backup, string fetch, RecoveryTarget target)
     {
         CustomBootstrap method = repository.RestoreMethodFor(RebuildFetcher.Purpose);
+        string reset = string.Join('|', choice.Parameters.Keys).Replace(".", "[.]");
         return method with
         {
-            Options = [.. method.Options, new("set", backup.Label), new("reset", string.Join('|', choice.Parameters.Keys).Replace(".", "[.]"))],
+            Options = [.. method.Options, new("set", backup.Label), new("reset", reset)],
             RecoveryConf = ServerParameters.None.Add("restore_command", fetch).Add("recovery_target_timeline", $"{plan.Timeline}")
                 .AddRange(target.Settings),
         };

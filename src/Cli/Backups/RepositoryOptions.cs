@@ -51,7 +51,7 @@ internal sealed partial class RepositoryOptions(string name, string description)
         var options = new ToolOptions();
         string[] lines = ReadLines(parsed.GetValue(file), terminal);
         if (parsed.GetValue(file) is not null && lines.All(static line => line.Length == 0))
-            terminal.Error.WriteLine("Warning: The file of --options-file is empty. If it should have credentials or a passphrase, check how it is generated.");
+            terminal.Error.WriteLine("Warning: The file of --options-file is empty. Check how it is generated.");
         options.AddFile(lines);
         foreach (string option in given)
         {

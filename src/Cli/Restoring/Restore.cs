@@ -147,7 +147,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         }
 
         note = copy.Note!;
-        foreach (string warning in await AskPostgresAsync(() => copy.FindDamageAsync(note, cancellation))) terminal.Error.WriteLine($"Warning: {warning}.");
+        foreach (string warning in await AskPostgresAsync(() => copy.FindDamageAsync(note, cancellation)))
+            terminal.Error.WriteLine($"Warning: {warning}.");
         var last = await copy.LastTransactionAsync(note, cancellation);
         terminal.Output.WriteLine(
             $"The copy as of {note.Target} is "
@@ -295,19 +296,22 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         if (late.MinBy(static one => one.Since) is not { } first) return;
         if (plan.Target != RecoveryTarget.Latest && !(plan.Target.Time >= first.Since))
         {
-            terminal.Error.WriteLine($"Warning: The restore fails if the recovery reaches the creation of the tablespace in {first.Location}.");
+            terminal.Error.WriteLine(
+                $"Warning: The restore fails if the recovery reaches the creation of the tablespace in {first.Location}.");
             return;
         }
         throw new CliException($"The tablespace in {first.Location} was created after the backup {first.Backup.Label}, so a recovery "
             + "on this machine would overwrite its live files. "
-            + (plan.Target == RecoveryTarget.Latest ? "Run 'patroni-raft backup now' first" : "Choose a time in the window of 'patroni-raft backup list'")
+            + (plan.Target == RecoveryTarget.Latest ? "Run 'patroni-raft backup now' first"
+                : "Choose a time in the window of 'patroni-raft backup list'")
             + ", or use init --from-repo on another machine.");
     }
 
     /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>
     private RecoveryPlan ChooseBackups(IReadOnlyList<StoredBackup> stored, RecoveryPlan plan)
     {
-        var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup) { Position = plan.Target.Position };
+        var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup)
+        { Position = plan.Target.Position };
         if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
         plan = plan with { Backups = RecoveryPlanner.PreferComplete(copy.CandidatesIn(stored, plan, request)) };
         if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.Path.Timeline).Message);

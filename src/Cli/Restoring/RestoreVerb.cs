@@ -24,7 +24,8 @@ internal static class RestoreVerb
             Description =
             "Restore to a point created with pg_create_restore_point()", HelpName = "POINT"
         };
-        var position = new Option<string?>("--to-lsn") { Description = "Restore the WAL records that begin before this position", HelpName = "LSN" };
+        var position = new Option<string?>("--to-lsn")
+        { Description = "Restore the WAL records that begin before this position", HelpName = "LSN" };
         var latest = new Option<bool>("--latest") { Description = "Restore to the end of the WAL archive" };
         var timeline = new Option<uint?>("--timeline")
         {

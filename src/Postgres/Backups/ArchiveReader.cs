@@ -93,7 +93,8 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
         }
         foreach (string[] some in names.Chunk(ParallelCalls))
         {
-            foreach ((string name, WalDirectory contents) in some.Zip(await Task.WhenAll(some.Select(ListOneAsync)))) found[name] = contents;
+            WalDirectory[] listed = await Task.WhenAll(some.Select(ListOneAsync));
+            foreach ((string name, WalDirectory contents) in some.Zip(listed)) found[name] = contents;
         }
         return found;
 
@@ -121,7 +122,10 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
             && string.CompareOrdinal(file.Name(segmentBytes), oldest[..8]) > 0)];
         List<RecoveryPath> paths = [];
         foreach (SegmentRange[] some in histories.Chunk(ParallelCalls))
-            paths.AddRange((await Task.WhenAll(some.Select(file => ReadPathAsync(file.Timeline, files[file], cancellation)))).OfType<RecoveryPath>());
+        {
+            RecoveryPath?[] read = await Task.WhenAll(some.Select(file => ReadPathAsync(file.Timeline, files[file], cancellation)));
+            paths.AddRange(read.OfType<RecoveryPath>());
+        }
         return paths;
     }
 
@@ -140,7 +144,8 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
         Dictionary<SegmentRange, DateTimeOffset> files = [];
         foreach ((string name, long? bytes, DateTimeOffset time) in entries)
         {
-            if (bytes != 0 && !name.EndsWith(".tmp", StringComparison.Ordinal) && SegmentRange.Parse(name.Split('-')[0], segmentBytes) is { } file)
+            if (bytes != 0 && !name.EndsWith(".tmp", StringComparison.Ordinal)
+                && SegmentRange.Parse(name.Split('-')[0], segmentBytes) is { } file)
                 files[file] = time;
         }
         return files;

@@ -151,7 +151,8 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     {
         const string History = "backup.history";
         string? year = (await tool.ListBackupsAsync(cancellation, History)).Where(static name => name.All(char.IsAsciiDigit)).Max();
-        return [.. await tool.ListBackupsAsync(cancellation), .. year is null ? [] : await tool.ListBackupsAsync(cancellation, $"{History}/{year}")];
+        string[] former = year is null ? [] : await tool.ListBackupsAsync(cancellation, $"{History}/{year}");
+        return [.. await tool.ListBackupsAsync(cancellation), .. former];
     }
 
     private static string Encode(string annotation) => Convert.ToBase64String(Encoding.UTF8.GetBytes(annotation));

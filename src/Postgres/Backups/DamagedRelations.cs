@@ -15,7 +15,8 @@ public static partial class DamagedRelations
     /// <exception cref="IOException">The repository cannot be read.</exception>
     public static async Task<string> DescribeAsync(PostgresSettings settings, string label, CancellationToken cancellation)
     {
-        IReadOnlyList<string> files = (await new PgBackRest(settings.Repository!).ReadDetailsAsync(label, cancellation))?.DamagedFiles ?? [];
+        IReadOnlyList<string> files =
+            (await new PgBackRest(settings.Repository!).ReadDetailsAsync(label, cancellation))?.DamagedFiles ?? [];
         List<string> names = [];
         foreach (string file in files.Take(MostNames))
             names.Add(await FindAsync(settings, file, cancellation) is { Length: > 0 } name ? $"{name} (file {file})" : $"the file {file}");

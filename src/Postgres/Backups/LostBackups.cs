@@ -20,7 +20,8 @@ public static class LostBackups
         PgBackRest tool, IReadOnlyList<StoredBackup> backups, IReadOnlySet<string> examined, CancellationToken cancellation)
     {
         HashSet<string> directories = [.. await tool.ListBackupsAsync(cancellation)];
-        Dictionary<string, Tally> tallies = directories.Where(examined.Contains).ToDictionary(static label => label, static _ => new Tally());
+        Dictionary<string, Tally> tallies =
+            directories.Where(examined.Contains).ToDictionary(static label => label, static _ => new Tally());
         string stanza = $"backup/{tool.Repository.Stanza}";
         if (tallies.Count > MostProcesses)
         {
@@ -31,7 +32,8 @@ public static class LostBackups
         }
         else
         {
-            await Task.WhenAll(tallies.Select(tally => tool.ListAsync($"{stanza}/{tally.Key}", recurses: true, tally.Value.Add, cancellation)));
+            await Task.WhenAll(tallies.Select(tally =>
+                tool.ListAsync($"{stanza}/{tally.Key}", recurses: true, tally.Value.Add, cancellation)));
         }
         return
         [

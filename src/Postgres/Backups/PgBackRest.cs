@@ -136,7 +136,10 @@ public sealed partial class PgBackRest(BackupRepository repository)
         ReadJsonAsync([$"--set={label}", "info"], null,
             info => RepositoryContents.Parse(info, Mask).Backups.FirstOrDefault(one => one.Label == label), cancellation);
 
-    /// <summary>Lists a directory of the repository. An archive can have millions of files, so the listing is never held in memory.</summary>
+    /// <summary>
+    /// Lists a directory of the repository. An archive can have millions of files, so the listing is never held in
+    /// memory.
+    /// </summary>
     /// <param name="directory">The path in the repository.</param>
     /// <param name="recurses">Whether the subdirectories are listed too. Their entries have relative paths as names.</param>
     /// <param name="found">Receives each entry, on another thread.</param>
@@ -176,7 +179,8 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <summary>Runs the command <c>expire</c>. The agent decides itself which backups must stay because of invalid pages.</summary>
     public async Task ExpireAsync(IEnumerable<string> options, CancellationToken cancellation)
     {
-        ToolResult help = await Tool.RunAsync(Spec([]) with { Arguments = ["help", "expire", PageErrorOption] }, cancellation: cancellation);
+        ToolResult help = await Tool.RunAsync(
+            Spec([]) with { Arguments = ["help", "expire", PageErrorOption] }, cancellation: cancellation);
         ChildSpec spec = Spec([.. options, "expire"]);
         if (help.IsSuccess) spec = spec with { Environment = new Dictionary<string, string> { [PageErrorVariable] = "n" } };
         await RunAsync(spec, null, cancellation);

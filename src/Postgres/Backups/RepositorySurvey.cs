@@ -63,7 +63,8 @@ public sealed record RepositorySurvey(
     public RecoveryPath PathAt(DateTimeOffset? time) => Archive is null ? Path : RecoveryWindow.PathAt(time, Present, Archive, Path);
 
     /// <summary>The path to a timeline; null if neither the primary nor the archive has its history.</summary>
-    public RecoveryPath? PathTo(TimelineId timeline) => Path.Has(timeline) ? Path.UpTo(timeline) : Archive?.Paths.GetValueOrDefault(timeline);
+    public RecoveryPath? PathTo(TimelineId timeline) =>
+        Path.Has(timeline) ? Path.UpTo(timeline) : Archive?.Paths.GetValueOrDefault(timeline);
 
     /// <summary>Reads the repository.</summary>
     /// <param name="settings">A running primary.</param>
@@ -96,7 +97,8 @@ public sealed record RepositorySurvey(
             SurveyDepth.Window => contents.Backups.Take(1).Concat(contents.Backups.TakeLast(FreshBackups)),
             _ => contents.Backups,
         };
-        IEnumerable<string> labels = examined.Concat(OwnOf(contents.Backups).Take(1)).SelectMany(static backup => backup.References.Append(backup.Label));
+        IEnumerable<string> labels = examined.Concat(OwnOf(contents.Backups).Take(1))
+            .SelectMany(static backup => backup.References.Append(backup.Label));
         string[] lost = await LostBackups.FindAsync(tool, contents.Backups, labels.Concat(suspects ?? []).ToHashSet(), cancellation);
         StoredBackup[] present = LostBackups.Without(contents.Backups, lost);
         ImmutableArray<StoredBackup> own = OwnOf(present);

@@ -32,7 +32,8 @@ public sealed class EarlierStop(string dataDir, string restoreCommand, RecoveryP
 
     /// <summary>The message before the second recovery.</summary>
     public static string Announce(string unusable, Lsn stop) =>
-        $"The recovery has replayed a later deletion of {unusable}. Repeating it up to the last transaction before the target, at {stop} ...";
+        $"The recovery has replayed a later deletion of {unusable}. "
+            + $"Repeating it up to the last transaction before the target, at {stop} ...";
 
     /// <summary>
     /// The end of the last replayed transaction, or of the backup if that is later. Null if no deletion follows that

@@ -60,5 +60,6 @@ public sealed record RecoveryPlan(RecoveryTarget Target, RecoveryPath Path)
     /// <summary>Whether recovery can start from a backup whose checkpoint record is at this position.</summary>
     internal bool CanStartFrom(TimelineId timeline, Lsn checkpoint) =>
         // A restore may leave a timeline at a position before the one where that timeline began, so every later switch point is a limit.
-        Path.Has(timeline) && !(checkpoint >= Target.Position) && Path.Forks.All(left => left.Timeline < timeline || checkpoint < left.SwitchLsn);
+        Path.Has(timeline) && !(checkpoint >= Target.Position)
+            && Path.Forks.All(left => left.Timeline < timeline || checkpoint < left.SwitchLsn);
 }

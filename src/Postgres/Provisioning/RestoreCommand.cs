@@ -42,7 +42,8 @@ internal static partial class RestoreCommand
     }
 
     /// <summary>Fetches a segment to a path that is relative to the data directory. Returns whether the command succeeded.</summary>
-    public static async Task<bool> FetchAsync(string command, string segment, string destination, string dataDir, CancellationToken cancellation)
+    public static async Task<bool> FetchAsync(
+        string command, string segment, string destination, string dataDir, CancellationToken cancellation)
     {
         ToolResult result = await RunAsync(command, segment, destination, dataDir, null, cancellation);
         cancellation.ThrowIfCancellationRequested();

@@ -15,10 +15,14 @@ internal static class RestoreWarnings
         List<string> warnings = [];
         await using LocalServer server = LocalServer.InPrivate(sockets, settings);
         if (await EarlierStop.FindUnusableAsync(server, cancellation) is { } unusable)
-            warnings.Add($"In the restored data, {unusable} cannot be used. If a DROP command had begun at the target, choose an earlier target");
+        {
+            warnings.Add($"In the restored data, {unusable} cannot be used. "
+                + "If a DROP command had begun at the target, choose an earlier target");
+        }
         RelationFiles files = await RelationFiles.CheckAsync(
             database => LocalServer.InPrivate(sockets, settings with { Database = database }), settings.Database, cancellation);
-        if (files.Damage is { } missing) warnings.Add($"The restored data lacks {missing}. If the backup lacks these files, start from an older backup");
+        if (files.Damage is { } missing)
+            warnings.Add($"The restored data lacks {missing}. If the backup lacks these files, start from an older backup");
         return warnings;
     }
 

@@ -56,8 +56,12 @@ public sealed partial class RestoredCopy
         return plan.Path.Timeline;
     }
 
-    /// <summary>For a finished recovery: the objects that a later command has deleted, and the position that avoids it. Otherwise null.</summary>
-    private async Task<(string Unusable, Lsn Stop)?> FindEarlierStopAsync(RecoveryPlan plan, ControlData backup, CancellationToken cancellation)
+    /// <summary>
+    /// For a finished recovery: the objects that a later command has deleted, and the position that avoids it.
+    /// Otherwise null.
+    /// </summary>
+    private async Task<(string Unusable, Lsn Stop)?> FindEarlierStopAsync(
+        RecoveryPlan plan, ControlData backup, CancellationToken cancellation)
     {
         if (plan is not { Target.Time: not null, Stop: null } || Note is not { } note) return null;
         await using LocalServer server = Server(note);

@@ -49,7 +49,8 @@ public static class RecoveryPlanner
                 ? $"The {(request.Backup is null ? "oldest backup" : $"backup {first.Label}")} ended at "
                     + $"{TimeText.Utc(first.Ended)}. Choose a later time."
             : first.End > request.Position
-                ? $"The {(request.Backup is null ? "oldest backup" : $"backup {first.Label}")} ended at {first.End}. Choose a later position."
+                ? $"The {(request.Backup is null ? "oldest backup" : $"backup {first.Label}")} ended at {first.End}. "
+                    + "Choose a later position."
             : $"{(request.Backup is null ? "No backup leads" : $"The backup {first.Label} does not lead")} to timeline "
                 + $"{timeline}, or the history file of that timeline is missing or damaged. Choose an earlier time "
                 + "with --to, or another timeline with --timeline.");
@@ -86,7 +87,8 @@ public static class RecoveryPlanner
         }
         WalSet missing = Missing(candidates[0]);
         SegmentRange last = SegmentRange.Of(end.Timeline, end.End - 1);
-        return new RebuildPlan(PreferComplete([.. candidates.TakeWhile(backup => Missing(backup) == missing)]), path.Timeline, missing, last,
+        ImmutableArray<StoredBackup> usable = PreferComplete([.. candidates.TakeWhile(backup => Missing(backup) == missing)]);
+        return new RebuildPlan(usable, path.Timeline, missing, last,
         [
             .. UnreplayedWal(archive, request, missing, last),
             .. OtherBranches(archive, path, candidates[0]),

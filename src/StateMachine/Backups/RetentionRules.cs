@@ -57,7 +57,8 @@ public static class RetentionRules
         if (held is null || held == backups[^1]) return new(kept, KeepsAllWal: settings.RetentionDays is not null);
 
         // A backup expires with its full backup.
-        string[] newer = [.. backups.SkipWhile(backup => backup != held).Skip(1).Where(static backup => backup.IsFull).Select(static backup => backup.Label)];
+        string[] newer = [.. backups.SkipWhile(backup => backup != held).Skip(1)
+            .Where(static backup => backup.IsFull).Select(static backup => backup.Label)];
         return new(Math.Max(kept, newer.Length + 1), KeepsAllWal: true)
         {
             Held = held,

@@ -52,6 +52,7 @@ public sealed class ExactRecoveryTests
 
         await TablespaceInterruptsTheWindowAsync(cluster, a);
         await a.CrashAsync();
+        Directory.Delete(Path.Combine(cluster.Root, "space"), recursive: true);
         foreach ((string option, string target, string expected) in new[] { ("--to", beforeBusy, "9 busy"), ("--to-lsn", position, "1 busy quiet") })
         {
             SetupNode copy = cluster[$"copy{option}"];
