@@ -7,7 +7,7 @@ using Patroni.Raft.Api.Contracts;
 
 namespace Patroni.Raft.Api.Http;
 
-/// <summary>Reads a request record whose keys are texts, booleans and integers. Required keys are texts.</summary>
+/// <summary>Reads a request record whose keys are texts, booleans, integers and lists of texts. Required keys are texts.</summary>
 internal static class RequestFields
 {
     /// <summary>Reads the body, or responds with 400 and returns null.</summary>
@@ -25,7 +25,8 @@ internal static class RequestFields
         foreach (JsonPropertyInfo key in type.Properties)
         {
             if (!json.Root.TryGetProperty(key.Name, out JsonElement field)) continue;
-            if (Fits(key, field)) usable[key.Name] = JsonValue.Create(field);
+            if (Fits(key, field))
+                usable[key.Name] = field.ValueKind == JsonValueKind.Array ? JsonArray.Create(field) : JsonValue.Create(field);
         }
         return usable.Deserialize(type);
     }
@@ -46,6 +47,8 @@ internal static class RequestFields
         key.PropertyType == typeof(string) ? field.ValueKind == JsonValueKind.String
         : key.PropertyType == typeof(bool?) ? field.ValueKind is JsonValueKind.True or JsonValueKind.False
         : key.PropertyType == typeof(int?) ? field.ValueKind == JsonValueKind.Number && field.TryGetInt32(out _)
+        : key.PropertyType == typeof(IReadOnlyList<string>)
+            ? field.ValueKind == JsonValueKind.Array && field.EnumerateArray().All(static item => item.ValueKind == JsonValueKind.String)
         : throw new NotSupportedException($"The key {key.Name} needs {nameof(ReadTypedAsync)}.");
 
     private static string? Problem(JsonElement body, JsonTypeInfo type)
