@@ -1,5 +1,6 @@
 using System.Text;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Values;
 using static Patroni.Raft.Postgres.ShellWords;
 
@@ -14,11 +15,20 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     /// <summary>The name of the program, and of its replica and restore methods.</summary>
     public const string Program = "pgbackrest";
 
+    /// <summary>
+    /// Overrides <c>archive-mode=off</c>, with which operators guard their own trial restores. It would reach
+    /// postgresql.auto.conf, and a member would then archive nothing as the primary.
+    /// </summary>
+    internal const string KeepsArchiving = "--archive-mode=preserve";
+
+    /// <summary>The exit statuses of <see cref="IsDamage"/>.</summary>
+    internal static readonly int[] DamageStatuses = [26, 29, 42, 55, 95];
+
     /// <summary>The number under which members copy the options from each other. Positive numbers belong to major upgrades.</summary>
     public long FileNumber => (long)StableHash.Of(Encoding.UTF8.GetBytes(Name)) | long.MinValue;
 
     /// <summary>The directory or the bucket.</summary>
-    public string Location => Name.LastIndexOf('#') is > 0 and var end ? Name[..end] : Name;
+    public string Location => BackupSettings.LocationOf(Name)!;
 
     /// <summary>The stanza.</summary>
     public string Stanza => string.Concat(Scope.Select(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '-' ? letter : '_'));
@@ -44,7 +54,7 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     /// <summary>Creates a replica.</summary>
     public ReplicaMethod ReplicaMethod => new()
     {
-        Name = Program, Command = $"{Command} --delta restore", KeepData = true, NoParams = true, NoLeader = true,
+        Name = Program, Command = $"{Command} {KeepsArchiving} --delta restore", KeepData = true, NoParams = true, NoLeader = true,
         AwaitedFile = ConfigFile, Standstill = TimeSpan.FromMinutes(10),
     };
 
@@ -57,7 +67,7 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     public static bool IsPlaceholder(string? command) => BackupRules.IsPlaceholder(command);
 
     /// <summary>Whether the exit status of a restore means a checksum, format, read, missing file or decryption error.</summary>
-    public static bool IsDamage(int? status) => status is 26 or 29 or 42 or 55 or 95;
+    public static bool IsDamage(int? status) => status is { } known && DamageStatuses.Contains(known);
 
     /// <summary>Restores a separate copy.</summary>
     /// <param name="purpose">A word for the kind of copy. Copies of different kinds can run at the same time.</param>
@@ -67,10 +77,15 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
         Command = $"/bin/sh {Quote(RestoreScript)}",
         MapTablespaces = true,
         Options = [new("spool", $"{Home}/{purpose}-spool")],
-        // The configuration file names the live data directory, and PostgreSQL runs the command in the copy.
-        RecoveryConf = ServerParameters.None.Add("restore_command",
-            $"{CommandFor(purpose).Replace("%", "%%")} --pg1-path=\"$PWD\" archive-get %f \"%p\""),
+        RecoveryConf = ServerParameters.None.Add("restore_command", RestoreCommandFor(purpose)),
     };
+
+    /// <summary>
+    /// The <c>restore_command</c> of a copy. It runs in the copy, whereas the configuration file names the live data
+    /// directory.
+    /// </summary>
+    public string RestoreCommandFor(string purpose) =>
+        $"{CommandFor(purpose).Replace("%", "%%")} --pg1-path=\"$PWD\" archive-get %f \"%p\"";
 
     /// <summary>
     /// The command for a copy. With <c>archive-async</c>, a shared lock would make the copy and the live archiver wait

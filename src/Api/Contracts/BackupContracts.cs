@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Backups;
 
 namespace Patroni.Raft.Api.Contracts;
 
@@ -28,7 +29,13 @@ public sealed record StoredBackupInfo(
     [Doc("The size of the databases.")] long Bytes,
     [Doc("The size of the backup's own files in the repository.")] long StoredBytes,
     [Doc("Whether the backup leads to the cluster's current timeline.")] bool IsCurrent,
-    [Doc("Whether the backup has pages with invalid checksums.")] bool HasPageErrors);
+    [Doc("Whether the backup has pages with invalid checksums.")] bool HasPageErrors)
+{
+    /// <summary>Describes a backup.</summary>
+    public static StoredBackupInfo Of(StoredBackup backup, bool isCurrent) => new(backup.Label, backup.IsFull ? "full" : "diff",
+        backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value, backup.Bytes, backup.StoredBytes,
+            isCurrent, backup.HasPageErrors);
+}
 
 /// <summary>A period to any time of which the cluster can be recovered.</summary>
 public sealed record RecoveryPeriod(long StartUnixMs, [Doc("Just before the last archived commit of the period.")] long EndUnixMs);
@@ -57,7 +64,9 @@ public sealed record RepositoryRequest(
     [Doc("check, list, expire, write, read, create or clean.")] string Step,
     [Doc("The future value of backup.repository. Not used by check, list and expire.")] string? Repository = null,
     [Doc("For expire: the number of full backups to keep, instead of the configured retention.")] int? Keep = null,
-    [Doc("For expire: whether the last backup without invalid page checksums may expire.")] bool? ReleaseClean = null) : IApiRequest;
+    [Doc("For expire: whether the last good backup may expire.")] bool? ReleaseClean = null,
+    [Doc("For expire: the label of the only backup to delete, with the backups that depend on it.")] string? Backup = null,
+    [Doc("For read: the members that are not running, and have written no probe.")] IReadOnlyList<string>? Absent = null) : IApiRequest;
 
 /// <summary>The result of a <see cref="RepositoryRequest"/>.</summary>
 public sealed record RepositoryResponse(
@@ -65,7 +74,8 @@ public sealed record RepositoryResponse(
     [Doc("After write: whether archive_mode is off.")] bool NeedsRestart = false,
     [Doc("After read: the number of existing backups.")] int Backups = 0,
     [Doc("After read: the settings of the newest backup, if it records them.")] BackupPolicy? Policy = null,
-    [Doc("After expire: the labels of the deleted backups.")] IReadOnlyList<string>? Expired = null);
+    [Doc("After expire: the labels of the deleted backups.")] IReadOnlyList<string>? Expired = null,
+    [Doc("After expire: why more backups remain than were asked for.")] string? Notice = null);
 
 /// <summary>The retention and the schedules of a repository, as in the section <c>backup</c>.</summary>
 public sealed record BackupPolicy(

@@ -25,10 +25,11 @@ internal static class BackupEndpoints
     public static Task List(HttpContext context, ApiContext api)
     {
         (ClusterState state, long now) = (api.View.State, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds());
-        RepositoryStatus? status = (api.Node as NodeAgent)?.Backups.Monitor.Status;
+        BackupMonitor? monitor = (api.Node as NodeAgent)?.Backups.Monitor;
+        RepositoryStatus? status = monitor?.Status;
         // The primary knows its own findings a moment before the Raft log does.
         IEnumerable<MemberProblem> problems = status is null ? BackupHealth.Problems(state, now)
-            : BackupHealth.OfRecord(state, now).Concat(status.Problems);
+            : BackupHealth.OfRecord(state, now).Concat(monitor!.Problems);
         return Reply.Json(context, new BackupsResponse(state is { Backups: not null, IsStandbyCluster: false }, BackupHealth.Summary(state, now),
             [.. problems.Select(static problem => new BackupProblem(problem.Code, problem.Message))],
             [.. (state.Backups?.Runs ?? []).Select(Describe)],
@@ -81,7 +82,11 @@ internal static class BackupEndpoints
     private static async Task<RepositoryResponse> StepAsync(BackupManager backups, RepositoryRequest request, CancellationToken cancellation)
     {
         if (request.Step == "check") return new(await backups.CheckAsync(cancellation));
-        if (request.Step == "expire") return new(Expired: await backups.ExpireAsync(request.Keep, request.ReleaseClean == true, cancellation));
+        if (request.Step == "expire")
+        {
+            ExpiryResult result = await backups.ExpireAsync(new(request.Keep, request.ReleaseClean == true, request.Backup), cancellation);
+            return result.Refusal is { } refusal ? new(refusal) : new(Expired: result.Deleted, Notice: result.Notice);
+        }
         if (request.Step == "list")
         {
             await backups.RefreshAsync(cancellation);
@@ -92,7 +97,7 @@ internal static class BackupEndpoints
         if (request.Step == "write") return new(NeedsRestart: await manager.WriteProbeAsync(repository, cancellation));
         if (request.Step == "read")
         {
-            RepositoryContents contents = await manager.ReadProbesAsync(repository, cancellation);
+            RepositoryContents contents = await manager.ReadProbesAsync(repository, request.Absent ?? [], cancellation);
             return new(Backups: contents.Backups.Count, Policy: contents.NewestSettings() is { } used
                 ? new(used.Retention, used.Schedule, used.FullSchedule, used.VerifySchedule, used.RetentionDays)
                 : null);
@@ -120,11 +125,7 @@ internal static class BackupEndpoints
     }
 
     private static RepositoryInfo Describe(RepositoryStatus status) => new(status.ReadAt.ToUnixTimeMilliseconds(),
-        [
-            .. status.Survey.Present.Select(backup => new StoredBackupInfo(
-                backup.Label, backup.IsFull ? "full" : "diff", backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value,
-                backup.Bytes, backup.StoredBytes, status.Survey.Own.Contains(backup), backup.HasPageErrors)),
-        ],
+        [.. status.Survey.Present.Select(backup => StoredBackupInfo.Of(backup, status.Survey.Own.Contains(backup)))],
         status.Window?.Select(static period => new RecoveryPeriod(period.Start.ToUnixTimeMilliseconds(), period.End.ToUnixTimeMilliseconds())).ToArray());
 
     private static BackupInfo Describe(BackupRun run) => new(run.Id, NameText.Words(run.Kind), NameText.Words(run.Cause), run.Owner.Value,

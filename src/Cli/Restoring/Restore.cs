@@ -59,27 +59,9 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException(refusal);
         }
 
-        var ends = await TimelineEnds.ReadAsync(cluster, cancellation);
-        var (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, Timeline, ends, cancellation));
-        if (plan is null)
-        {
-            throw new CliException(unplanned!);
-        }
-
-        if (repository is not null)
-        {
-            RepositorySurvey survey = await AskPostgresAsync(() =>
-                RepositorySurvey.TakeAsync(settings, new(repository), readsAllWal: isCheck, cancellation));
-            // The primary's history lacks a timeline if a later restore went back beyond its beginning.
-            if (Timeline is null && survey.AbandonedAt(target.Time) is { } abandoned)
-            {
-                (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, abandoned, ends, cancellation));
-            }
-
-            plan = ChooseBackups(survey.Present, plan ?? throw new CliException(unplanned!));
-            if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
-        }
-
+        RecoveryPlan plan = repository is null
+            ? await PlanForCommandAsync(target, cancellation)
+            : await PlanFromRepositoryAsync(repository, target, isCheck, cancellation);
         terminal.Output.WriteLine(
             $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, "
             + $"using {(repository is null ? "bootstrap." + method.Name : $"the backup {plan.Backups[0].Label} in {repository.Location}")}.");
@@ -122,7 +104,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         {
             problem = "The restore was interrupted";
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or DbException)
         {
             problem = $"The restore failed: {ErrorText.Of(e)}";
         }
@@ -165,6 +147,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         }
 
         note = copy.Note!;
+        foreach (string warning in await AskPostgresAsync(() => copy.FindDamageAsync(note, cancellation)))
+            terminal.Error.WriteLine($"Warning: {warning}.");
         var last = await copy.LastTransactionAsync(note, cancellation);
         terminal.Output.WriteLine(
             $"The copy as of {note.Target} is "
@@ -279,15 +263,60 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             : view;
     }
 
+    private async Task<RecoveryPlan> PlanForCommandAsync(RecoveryTarget target, CancellationToken cancellation)
+    {
+        var ends = await TimelineEnds.ReadAsync(cluster, cancellation);
+        var (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, Timeline, ends, cancellation));
+        return plan ?? throw new CliException(unplanned!);
+    }
+
+    /// <summary>Chooses the timeline and the backups by the rules that also give the recovery window.</summary>
+    private async Task<RecoveryPlan> PlanFromRepositoryAsync(
+        BackupRepository repository, RecoveryTarget target, bool isCheck, CancellationToken cancellation)
+    {
+        SurveyDepth depth = isCheck ? SurveyDepth.Everything : SurveyDepth.Backups;
+        RepositorySurvey survey = await AskPostgresAsync(() => RepositorySurvey.TakeAsync(settings, new(repository), depth, cancellation));
+        RecoveryPath path = Timeline is not { } chosen ? survey.PathAt(target.Time)
+            : survey.PathTo(chosen) ?? throw new CliException($"Neither the primary nor the archive has the history of timeline {chosen}. "
+                + "Choose one of the timelines that 'patroni-raft history' shows.");
+        RecoveryPlan plan = ChooseBackups(survey.Present, new(target, path));
+        await RequireTablespacesAsync(repository, plan, cancellation);
+        if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
+        if (Timeline is null && survey.Archive is { } archive)
+        {
+            foreach (string other in RecoveryPlanner.OtherBranches(archive, path, plan.Backups[0]))
+                terminal.Error.WriteLine($"Note: The restore leaves out {other}. To restore those instead, use --timeline.");
+        }
+        return plan;
+    }
+
+    private async Task RequireTablespacesAsync(BackupRepository repository, RecoveryPlan plan, CancellationToken cancellation)
+    {
+        List<LateTablespace> late = await LateTablespace.FindAsync(settings.DataDir, new(repository), [plan.Backups[0]], cancellation);
+        if (late.MinBy(static one => one.Since) is not { } first) return;
+        if (plan.Target != RecoveryTarget.Latest && !(plan.Target.Time >= first.Since))
+        {
+            terminal.Error.WriteLine(
+                $"Warning: The restore fails if the recovery reaches the creation of the tablespace in {first.Location}.");
+            return;
+        }
+        throw new CliException($"The tablespace in {first.Location} was created after the backup {first.Backup.Label}, so a recovery "
+            + "on this machine would overwrite its live files. "
+            + (plan.Target == RecoveryTarget.Latest ? "Run 'patroni-raft backup now' first"
+                : "Choose a time in the window of 'patroni-raft backup list'")
+            + ", or use init --from-repo on another machine.");
+    }
+
     /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>
     private RecoveryPlan ChooseBackups(IReadOnlyList<StoredBackup> stored, RecoveryPlan plan)
     {
-        var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup);
+        var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup)
+        { Position = plan.Target.Position };
         if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
-        plan = plan with { Backups = copy.CandidatesIn(stored, plan, request) };
-        if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.History.Timeline).Message);
-        if (plan.Backups[0].HasPageErrors)
-            terminal.Error.WriteLine($"Warning: The backup {plan.Backups[0].Label} has pages with invalid checksums. To start from an older backup, use --backup.");
+        plan = plan with { Backups = RecoveryPlanner.PreferComplete(copy.CandidatesIn(stored, plan, request)) };
+        if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.Path.Timeline).Message);
+        if (plan.Backups[0].Damage is { } damage)
+            terminal.Error.WriteLine($"Warning: The backup {plan.Backups[0].Label} {damage}. To start from an older backup, use --backup.");
         return plan;
     }
 

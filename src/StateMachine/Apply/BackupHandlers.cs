@@ -1,4 +1,6 @@
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -15,7 +17,11 @@ internal static class BackupHandlers
         if (context.State.Backups is not { } backups) return context.Reject(OutcomeCode.Invalid, Why.NoBackupTool.Of());
         if (backups.Version != c.ExpectedVersion || (backups.Open?.Id ?? 0) != c.Run.Id)
             return context.Reject(OutcomeCode.StaleVersion, Why.OtherBackupRun.Of());
-        Store(context, c.Run with { Id = backups.Open?.Id ?? context.Index, StartedUnixMs = backups.Open?.StartedUnixMs ?? context.UnixMs });
+        Store(context, DamageRules.Recordable(c.Run, context.State) with
+        {
+            Id = backups.Open?.Id ?? context.Index,
+            StartedUnixMs = backups.Open?.StartedUnixMs ?? context.UnixMs,
+        });
         return context.Accept();
     }
 
@@ -28,7 +34,11 @@ internal static class BackupHandlers
             if (state.Backups is not null) context.State = state with { Backups = null };
             return;
         }
-        if (state.Backups is not { } backups || state.Settings.Backup.Repository != before.Settings.Backup.Repository)
+        (string? repository, string? former) = (state.Settings.Backup.Repository, before.Settings.Backup.Repository);
+        // New options, such as new keys, leave the stored backups and the knowledge about them valid.
+        bool isSamePlace = repository == former || (state.FeatureLevel >= FeatureLevels.BackupFindingsLevel
+            && BackupSettings.LocationOf(repository) == BackupSettings.LocationOf(former));
+        if (state.Backups is not { } backups || !isSamePlace)
         {
             context.State = state with { Backups = new(context.Index, context.UnixMs, [], BackupCause.Setup, context.Index) };
             return;
@@ -37,6 +47,7 @@ internal static class BackupHandlers
         if (cause is not null) context.State = state with { Backups = backups with { FullDue = cause, FullDueIndex = context.Index } };
         if (backups.Open is not { } run) return;
         string? why = cause is not (null or BackupCause.Gap) ? $"the {NameText.Words(cause.Value)} has changed the cluster's data"
+            : repository != former ? "the options of the repository have changed"
             : !run.Target.IsValid ? (state.Leader == run.Owner && !state.IsStandbyCluster ? null : $"{run.Owner} is no longer the primary")
             : state.Members.GetValueOrDefault(run.Owner) is not { Presence: MemberPresence.Alive } ? $"{run.Owner} has stopped reporting"
             : null;
@@ -63,7 +74,8 @@ internal static class BackupHandlers
         bool IsKept(BackupRun one, int index) =>
             index >= all.Length - Capacity || one == all.Last(other => (other.Kind, other.Status) == (one.Kind, one.Status));
         backups = backups with { Version = context.Index, Runs = [.. all.Where(IsKept)] };
-        if (run.Status == BackupStatus.Unrestorable) backups = backups with { FullDue = BackupCause.Gap, FullDueIndex = context.Index };
+        if (DamageRules.NeedsFullBackup(run, backups)) backups = backups with { FullDue = BackupCause.Gap, FullDueIndex = context.Index };
+        if (run.Finding is { } finding) backups = backups with { Findings = DamageRules.Add(backups.Findings, finding) };
         if (run is { Kind: BackupKind.Full, Status: BackupStatus.Succeeded } && run.Id > backups.FullDueIndex) backups = backups with { FullDue = null };
         context.State = context.State with { Backups = backups };
         if (!run.IsOpen) context.Record("backup.end", new BackupEnded(run));

@@ -26,6 +26,13 @@ public static class RecoveryPlanner
             : [.. rest.SkipWhile(static backup => !backup.IsFull)];
     }
 
+    /// <summary>
+    /// The candidates without those that lack relation files, unless no others remain. An older backup and the WAL
+    /// still have a file that the primary has lost.
+    /// </summary>
+    public static ImmutableArray<StoredBackup> PreferComplete(ImmutableArray<StoredBackup> candidates) =>
+        candidates.RemoveAll(static backup => backup.MissingFiles is not null) is [_, ..] complete ? complete : candidates;
+
     /// <summary>The newest backup that matches a request. Its archive is the input of <see cref="Plan"/>.</summary>
     public static StoredBackup? Newest(IEnumerable<StoredBackup> backups, RecoveryRequest request) =>
         Matching(backups, request).LastOrDefault();
@@ -33,7 +40,7 @@ public static class RecoveryPlanner
     /// <summary>Explains why none of some backups is a candidate.</summary>
     public static RecoveryRefusal NoBackup(IReadOnlyList<StoredBackup> backups, RecoveryRequest request, TimelineId timeline)
     {
-        StoredBackup? first = Matching(backups, request with { Time = null }).FirstOrDefault();
+        StoredBackup? first = Matching(backups, request with { Time = null, Position = null }).FirstOrDefault();
         string labels = string.Join(", ", backups.TakeLast(20).Select(static backup => backup.Label));
         return new(RecoveryObstacle.NoBackup,
             backups.Count == 0 ? "The repository has no backup of this cluster. Run 'patroni-raft backup list'."
@@ -41,6 +48,9 @@ public static class RecoveryPlanner
             : first.EarliestTarget > request.Time
                 ? $"The {(request.Backup is null ? "oldest backup" : $"backup {first.Label}")} ended at "
                     + $"{TimeText.Utc(first.Ended)}. Choose a later time."
+            : first.End > request.Position
+                ? $"The {(request.Backup is null ? "oldest backup" : $"backup {first.Label}")} ended at {first.End}. "
+                    + "Choose a later position."
             : $"{(request.Backup is null ? "No backup leads" : $"The backup {first.Label} does not lead")} to timeline "
                 + $"{timeline}, or the history file of that timeline is missing or damaged. Choose an earlier time "
                 + "with --to, or another timeline with --timeline.");
@@ -77,12 +87,18 @@ public static class RecoveryPlanner
         }
         WalSet missing = Missing(candidates[0]);
         SegmentRange last = SegmentRange.Of(end.Timeline, end.End - 1);
-        return new RebuildPlan([.. candidates.TakeWhile(backup => Missing(backup) == missing)], path.Timeline, missing, last,
+        ImmutableArray<StoredBackup> usable = PreferComplete([.. candidates.TakeWhile(backup => Missing(backup) == missing)]);
+        return new RebuildPlan(usable, path.Timeline, missing, last,
         [
             .. UnreplayedWal(archive, request, missing, last),
             .. OtherBranches(archive, path, candidates[0]),
             .. LaterArchives(archives, archive.Id),
-        ]);
+        ])
+        {
+            Reached = missing.Ranges is [var hole, ..] && Needed(candidates[0]).Before(hole.Timeline, hole.First).Ranges is [.., var before]
+                ? SegmentRange.Of(before.Timeline, before.End - 1)
+                : last,
+        };
 
         WalSet Needed(StoredBackup backup) => path.Needed(backup.First.First, archive.SegmentBytes);
 
@@ -100,7 +116,8 @@ public static class RecoveryPlanner
             .Append(archive.TimeOf(SegmentRange.Of(branch.Child, 0))?.AddSeconds(1)).Min();
 
     private static IEnumerable<StoredBackup> Matching(IEnumerable<StoredBackup> backups, RecoveryRequest request) =>
-        backups.Where(backup => (request.Backup ?? backup.Label) == backup.Label && !(backup.EarliestTarget > request.Time));
+        backups.Where(backup => (request.Backup ?? backup.Label) == backup.Label
+            && !(backup.EarliestTarget > request.Time) && !(backup.End > request.Position));
 
     private static RecoveryRefusal? WhyAmbiguous(ArchiveInventory archive, RecoveryPath newest)
     {
@@ -133,9 +150,9 @@ public static class RecoveryPlanner
 
     private static IEnumerable<string> UnreplayedWal(ArchiveInventory archive, RecoveryRequest request, WalSet missing, SegmentRange last)
     {
-        if (request.Time is { } time)
+        if ((request.Time is { } time ? TimeText.Utc(time) : request.Position?.ToString()) is { } target)
         {
-            yield return $"the commits after {TimeText.Utc(time)}; the WAL ends with {archive.Describe(last)}";
+            yield return $"the commits after {target}; the WAL ends with {archive.Describe(last)}";
         }
         else if (missing.Ranges is [var hole, ..])
         {
@@ -144,7 +161,8 @@ public static class RecoveryPlanner
         }
     }
 
-    private static IEnumerable<string> OtherBranches(ArchiveInventory archive, RecoveryPath path, StoredBackup backup)
+    /// <summary>Describes the archived WAL after a backup that is not on a path, such as the WAL that a failover has discarded.</summary>
+    public static IEnumerable<string> OtherBranches(ArchiveInventory archive, RecoveryPath path, StoredBackup backup)
     {
         WalSet followed = path.Needed(1, archive.SegmentBytes);
         return from last in archive.Ends

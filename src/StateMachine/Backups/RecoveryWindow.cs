@@ -44,6 +44,12 @@ public static class RecoveryWindow
         yield return new(path, DateTimeOffset.MinValue, end);
     }
 
+    /// <summary>The path on which the window has a time. It is the current path if the recovery has no time as its target.</summary>
+    public static RecoveryPath PathAt(
+        DateTimeOffset? time, IEnumerable<StoredBackup> stored, ArchiveInventory archive, RecoveryPath current) =>
+        Periods([.. stored.Where(backup => backup.ArchiveId == archive.Id)], archive, current)
+            .First(period => !(period.Start > time)).Path;
+
     /// <summary>The WAL in which <see cref="Of"/> needs the last commits, oldest first.</summary>
     public static IEnumerable<ReplayableWal> Replayable(
         IEnumerable<StoredBackup> stored, ArchiveInventory archive, RecoveryPath current)
@@ -62,6 +68,23 @@ public static class RecoveryWindow
                 yield return new(backup.EarliestTarget > period.Start ? backup.EarliestTarget : period.Start, period.End, reached);
             }
         }
+    }
+
+    /// <summary>A window without the times from an event until the next backup, which is the first one that has the event.</summary>
+    /// <param name="window">The window.</param>
+    /// <param name="since">The time of the event.</param>
+    /// <param name="next">The next backup; null if there is none yet.</param>
+    public static ImmutableArray<RecoveryInterval> Without(IEnumerable<RecoveryInterval> window, DateTimeOffset since, StoredBackup? next)
+    {
+        DateTimeOffset last = since.AddMilliseconds(-1), resumed = next?.EarliestTarget ?? DateTimeOffset.MaxValue;
+        return
+        [
+            .. window.SelectMany(period => new[]
+            {
+                period with { End = period.End < last ? period.End : last },
+                period with { Start = period.Start > resumed ? period.Start : resumed },
+            }).Where(static period => period.Start <= period.End),
+        ];
     }
 
     /// <summary>The window, oldest period first.</summary>

@@ -108,7 +108,8 @@ public sealed class RecoveryPlannerTests
 
         Assert.Equal(("D3 D2 F2 on 1", "D2 on 1"), (Plan(), Plan(new(Backup: "D2"))));
         Assert.Equal("F2", Assert.Single(RecoveryPlanner.AfterDamage(Planned(new()).Backups)).Label);
-        Assert.Equal("1:10-11", $"{Planned(new(Backup: "F1")).Missing}");
+        Assert.Equal(("1:10-11", 9), ($"{Planned(new(Backup: "F1")).Missing}", Planned(new(Backup: "F1")).Reached.First));
+        Assert.Equal(("D2 F2 on 1", "NoBackup"), (Plan(new() { Position = backups[2].End }), Plan(new() { Position = new(1) })));
     }
 
     [Fact]
@@ -134,6 +135,16 @@ public sealed class RecoveryPlannerTests
     }
 
     [Fact]
+    public void The_window_lacks_the_time_from_a_new_tablespace_to_the_next_backup()
+    {
+        Backup("D1", 1, 5, 7);
+        string Without(StoredBackup? next) => string.Join(' ', RecoveryWindow.Without([new(At(1), At(2)), new(At(3), At(9))], At(5), next)
+            .Select(static period => $"{period.Start:mm:ss}-{period.End:mm:ss}"));
+
+        Assert.Equal(("01:00-02:00 03:00-04:59", "01:00-02:00 03:00-04:59 07:01-09:00"), (Without(null), Without(backups[1])));
+    }
+
+    [Fact]
     public void The_window_has_the_abandoned_timelines_up_to_their_last_commits()
     {
         Branch(2, parent: 1, segment: 5, minute: 11, Accepted(11));
@@ -143,6 +154,18 @@ public sealed class RecoveryPlannerTests
 
         Wal(3, 4, 6, 30);
         Assert.Equal("01:01-09:59 11:00-19:59 21:00-29:59", WindowOf(3));
+    }
+
+    [Fact]
+    public void A_running_cluster_follows_the_path_on_which_the_window_has_the_time()
+    {
+        // The former primary has archived the segment of the switch point, and more.
+        Branch(2, parent: 1, segment: 7, minute: 11, Failover);
+        Wal(2, 7, 9, 20);
+        Branch(3, parent: 1, segment: 4, minute: 21, Accepted(21));
+        uint TimelineAt(DateTimeOffset? time) => RecoveryWindow.PathAt(time, backups, archive, archive.PathTo(new(3))).Timeline.Value;
+
+        Assert.Equal([2u, 2u, 3u, 3u], new DateTimeOffset?[] { At(10), At(20), At(21), null }.Select(TimelineAt));
     }
 
     [Fact]
@@ -193,14 +216,14 @@ public sealed class RecoveryPlannerTests
     }
 
     [Fact]
-    public void The_last_clean_backup_is_kept_with_its_full_backup()
+    public void A_backup_that_lacks_relation_files_is_used_only_without_an_alternative()
     {
-        Backup("D1", 1, 3, 2);
-        Assert.Null(RetentionRules.LastClean(backups));
-        foreach (string label in new[] { "D2", "F2", "F3" }) backups.Add(backups[0] with { Label = label, IsFull = label[0] == 'F', HasPageErrors = true });
+        Backup("F2", 1, 5, 5);
+        backups[1] = backups[1] with { MissingFiles = "base/16384" };
+        Assert.Equal(("F1 on 1", "F2 on 1"), (Plan(), Plan(new(Backup: "F2"))));
 
-        StoredBackup clean = RetentionRules.LastClean(backups)!;
-        Assert.Equal(("D1", 3), (clean.Label, RetentionRules.Including(clean, backups)));
+        archive = archive with { Segments = archive.Segments - new WalSet(SegmentRange.Of(new(1), 3)) };
+        Assert.Equal("F2 on 1", Plan());
     }
 
     private static DateTimeOffset At(int minute) => Midnight.AddMinutes(minute);
