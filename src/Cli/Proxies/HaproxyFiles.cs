@@ -26,7 +26,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
     public GeneratedFile[] Render() =>
     [
         new(RootsFile, cluster.Roots + plan.OwnRoots),
-        new(ScriptFile, Script(), "--"),
+        new(ScriptFile, new HaproxyScript(prefix, CheckSocket).Render(), "--"),
         new(ConfigurationFile, string.Join("\n\n", Clients(), Status(), Checks(), ForEach(Agent, "\n\n")) + "\n"),
     ];
 
@@ -35,31 +35,6 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
     private static string Server(string name, string host, int port) => TlsSettings.IsName(host)
         ? $"server {name} {host}:{port}"
         : throw new CliException($"The member {name} has an invalid host name. Correct its connect_address.");
-
-    private string Script() => $$"""
-        local function has_primary(fetches)
-            return fetches:nbsrv("{{prefix}}-is-primary") == 1
-        end
-
-        -- Sends a line when there is a primary, or after 30 s.
-        core.register_service("{{prefix}}-signal-primary", "tcp", function(applet)
-            local deadline = core.now().sec + 30
-            while not has_primary(applet.f) and core.now().sec < deadline do
-                core.msleep(10)
-            end
-            applet:send("\n")
-        end)
-
-        -- Holds a new connection. The action does not sleep itself, because a busy HAProxy 2.6 can lose an action's timer.
-        core.register_action("{{prefix}}-await-primary", { "tcp-req" }, function(txn)
-            if has_primary(txn.f) then return end
-            local socket = core.tcp()
-            socket:settimeout(32)
-            if socket:connect("{{CheckSocket}}-signal") then socket:receive() end
-            socket:close()
-        end)
-
-        """;
 
     private string Clients() => $$"""
         global
@@ -95,6 +70,10 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
         frontend {{prefix}}-signal
             bind {{CheckSocket}}-signal
             tcp-request content use-service lua.{{prefix}}-signal-primary
+
+        frontend {{prefix}}-kept
+            bind {{CheckSocket}}-kept
+            tcp-request content use-service lua.{{prefix}}-list-kept
 
         listen {{prefix}}-replicas
             {{Bind(plan.ReplicaPort)}}

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Npgsql;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
@@ -38,8 +39,14 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
     {
         Printed printed = await TryAsync(arguments);
         Assert.True(printed.ExitCode == 0, $"{printed}");
-        if (haproxy is not null) await Shell.MustAsync("sh", "-c", $"kill -USR2 {haproxy.Id} && kill -HUP {pooler!.Id}");
-        haproxy ??= Start("haproxy", "-W", "-db", "-f", $"{Directory}/main.cfg");
+        await LoadAsync();
+    }
+
+    /// <summary>Starts or reloads both programs. HAProxy reads every .cfg file of the directory.</summary>
+    public async Task LoadAsync()
+    {
+        if (haproxy is not null) await ReloadAsync(haproxy.Id);
+        haproxy ??= Start("haproxy", "-W", "-db", "-f", Directory);
         pooler ??= Start("pgbouncer", $"{Directory}/pgbouncer.ini");
 
         string configuration = await File.ReadAllTextAsync($"{Directory}/main.cfg");
@@ -54,6 +61,18 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
         $"{Product.PostgresBinaries}/psql",
         [$"host={Address} port={port} dbname=app sslmode=verify-full sslrootcert={cluster.Root}/ca.crt {login}", "-XAtc", sql]);
 
+    /// <summary>A session of the role app, without a time limit for its statements.</summary>
+    public async Task<NpgsqlConnection> OpenAsync(int port)
+    {
+        var session = new NpgsqlConnection(
+            $"Host={Address};Port={port};Database=app;Username=app;Password=app;Pooling=false;Timeout=60;Command Timeout=0");
+        await session.OpenAsync();
+        return session;
+    }
+
+    public Task AwaitAnswerAsync(int port, SetupNode node) => Wait.UntilAsync($"{node.Name} behind port {port}",
+        async () => (await PsqlAsync(port, "SHOW port")).Output == $"{node.Port}\n");
+
     public void Dispose()
     {
         foreach (Process process in new[] { haproxy, pooler }.OfType<Process>())
@@ -61,6 +80,14 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
             process.Kill(entireProcessTree: true);
             process.Dispose();
         }
+    }
+
+    private async Task ReloadAsync(int master)
+    {
+        int Starts() => File.ReadLines($"{cluster.Root}/haproxy.log").Count(static line => line.Contains("Loading success"));
+        int before = Starts();
+        await Shell.MustAsync("sh", "-c", $"kill -USR2 {master} && kill -HUP {pooler!.Id}");
+        await Wait.UntilAsync("the new worker of HAProxy", () => Starts() > before);
     }
 
     private Process Start(params string[] command) =>

@@ -26,7 +26,7 @@ public sealed class ProxySetupTests
         await Wait.UntilAsync("the report of the missing member", async () => (await a.GetAsync("/cluster")).Body.Contains("addresses of b"));
         await proxy.SetUpAsync();
         await Wait.UntilAsync("the end of the report", async () => !(await a.GetAsync("/cluster")).Body.Contains("proxy.outdated"));
-        await AwaitAnswerAsync(proxy, proxy.ReplicaPort, b);
+        await proxy.AwaitAnswerAsync(proxy.ReplicaPort, b);
         await b.IsQuorumStandbyAsync();
 
         string application = (await cluster.MustAsync("dsn", "--driver", "npgsql", "-c", a.File)).Output.Trim();
@@ -41,7 +41,7 @@ public sealed class ProxySetupTests
             await writer.StopAsync();
             Assert.Empty(writer.Failures);
         }
-        await AwaitAnswerAsync(proxy, proxy.Port, b);
+        await proxy.AwaitAnswerAsync(proxy.Port, b);
         await a.IsQuorumStandbyAsync();
 
         await cluster.MustAsync("tls", "rotate-ca", "-c", b.File);
@@ -50,7 +50,7 @@ public sealed class ProxySetupTests
         await cluster.MustAsync("tls", "rotate-ca", "--finish", "-c", b.File);
         await proxy.SetUpAsync();
         await TlsClients.SaveRootsAsync(cluster, b);
-        await AwaitAnswerAsync(proxy, proxy.PoolerPort, b);
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, b);
 
         await proxy.SignalPoolerAsync("STOP");
         await Wait.UntilAsync("/ready to fail with a hung PgBouncer", async () =>
@@ -96,8 +96,8 @@ public sealed class ProxySetupTests
     {
         await primary.SqlAsync("CREATE USER app PASSWORD 'app'");
         await primary.SqlAsync("CREATE DATABASE app OWNER app");
-        await AwaitAnswerAsync(proxy, proxy.Port, primary);
-        await AwaitAnswerAsync(proxy, proxy.PoolerPort, primary);
+        await proxy.AwaitAnswerAsync(proxy.Port, primary);
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, primary);
         Assert.Equal("", (await proxy.PsqlAsync(proxy.PoolerPort, "CREATE TABLE written (id bigint PRIMARY KEY)")).Error);
 
         string superuser = $"user=postgres password={primary.Configuration.Postgresql!.Superuser.Password}";
@@ -106,7 +106,4 @@ public sealed class ProxySetupTests
         Printed lookup = await proxy.PsqlAsync(proxy.Port, "SELECT patroni_raft.pooler_login('app')", "user=app password=app dbname=postgres");
         Assert.Contains("permission denied", lookup.Error);
     }
-
-    private static Task AwaitAnswerAsync(ProxyMachine proxy, int port, SetupNode node) =>
-        Wait.UntilAsync($"{node.Name} behind port {port}", async () => (await proxy.PsqlAsync(port, "SHOW port")).Output == $"{node.Port}\n");
 }

@@ -66,6 +66,13 @@ internal sealed class SetupNode(string root, string name)
         ProcessControl.KillAllIn(Data);
     }
 
+    /// <summary>Signals the agent, the guard and PostgreSQL.</summary>
+    public void Signal(int signal)
+    {
+        foreach (int id in Agents().Concat(ProcessControl.GuardsOf(Data)).Concat(ProcessControl.WorkingIn(Data)))
+            ProcessControl.Signal(id, signal);
+    }
+
     private List<int> Agents() =>
         ProcessControl.Where(id => System.IO.File.ReadAllText($"/proc/{id}/cmdline").Contains($"\0{File}\0", StringComparison.Ordinal));
 }

@@ -1,0 +1,80 @@
+using Npgsql;
+using Patroni.Raft.IntegrationTests.Backups;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>What the clients of the generated HAProxy see while a fault lasts.</summary>
+public sealed class ProxyRoutingTests
+{
+    [Fact]
+    public Task Sessions_from_before_a_reload_end_when_their_server_hangs() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b, SetupNode c) = (cluster["a"], cluster["b"], cluster["c"]);
+        using ProxyMachine proxy = await FormAsync(cluster, a, b, c);
+        await using NpgsqlConnection writer = await proxy.OpenAsync(proxy.Port);
+        await using NpgsqlConnection reader = await OpenReaderAsync(proxy, b), otherReader = await OpenReaderAsync(proxy, c);
+        await proxy.SetUpAsync();
+        await proxy.SetUpAsync();
+
+        await cluster.MustAsync("restart-agent", "a", "-c", a.File);
+        Assert.Equal(a.Port, await PortOfAsync(writer));
+
+        b.Signal(ProcessControl.SigStop);
+        await AssertEndsAsync(reader);
+        Assert.Equal(a.Port, await PortOfAsync(writer));
+        Assert.Equal(c.Port, await PortOfAsync(otherReader));
+        b.Signal(ProcessControl.SigCont);
+        await b.IsQuorumStandbyAsync();
+
+        await cluster.SetAsync(a, "ttl=9");
+        a.Signal(ProcessControl.SigStop);
+        await AssertEndsAsync(writer);
+        await Wait.UntilAsync("a new primary behind the proxy",
+            async () => (await proxy.PsqlAsync(proxy.Port, "SELECT pg_is_in_recovery()")).Output == "f\n");
+    });
+
+    private static async Task<ProxyMachine> FormAsync(SetupCluster cluster, SetupNode primary, params SetupNode[] replicas)
+    {
+        string join = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. primary.Options]));
+        await cluster.SetAsync(primary, "ttl=60");
+        await primary.SqlAsync("CREATE USER app PASSWORD 'app'");
+        await primary.SqlAsync("CREATE DATABASE app OWNER app");
+        await TlsClients.SaveRootsAsync(cluster, primary);
+        foreach (SetupNode replica in replicas) await cluster.MustAsync(["join", join, .. replica.Options]);
+        foreach (SetupNode replica in replicas) await replica.IsQuorumStandbyAsync();
+
+        var proxy = new ProxyMachine(cluster);
+        await proxy.SetUpAsync([await cluster.TokenAsync(primary), .. proxy.Options]);
+        await proxy.AwaitAnswerAsync(proxy.Port, primary);
+        return proxy;
+    }
+
+    private static Task<NpgsqlConnection> OpenReaderAsync(ProxyMachine proxy, SetupNode replica) =>
+        Wait.ForAsync($"a session on {replica.Name}", async () =>
+        {
+            if ((await proxy.PsqlAsync(proxy.ReplicaPort, "SELECT 1")).ExitCode != 0) return null;
+            // The second session goes to the replica that does not have the first.
+            NpgsqlConnection? found = null;
+            foreach (NpgsqlConnection session in new[] { await proxy.OpenAsync(proxy.ReplicaPort), await proxy.OpenAsync(proxy.ReplicaPort) })
+            {
+                if (found is null && await PortOfAsync(session) == replica.Port) found = session;
+                else await session.DisposeAsync();
+            }
+            return found;
+        });
+
+    private static async Task<int> PortOfAsync(NpgsqlConnection session)
+    {
+        await using var command = new NpgsqlCommand("SELECT inet_server_port()", session);
+        return (int)(await command.ExecuteScalarAsync())!;
+    }
+
+    /// <summary>The kernel of a stopped server still acknowledges the query, so only the proxy can end the wait.</summary>
+    private static async Task AssertEndsAsync(NpgsqlConnection session)
+    {
+        Task<int> query = PortOfAsync(session);
+        await Wait.UntilAsync("the end of the session", () => query.IsCompleted);
+        await Assert.ThrowsAsync<NpgsqlException>(() => query);
+    }
+}
