@@ -9,6 +9,8 @@ namespace Patroni.Raft.Cli.Proxies;
 /// <summary>Renders the configuration of HAProxy for one cluster. All names begin with the cluster's, so clusters can share a host.</summary>
 internal sealed partial class HaproxyFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster)
 {
+    private const int StatusConnections = 100, ConnectionsPerMember = 8;
+
     private readonly string prefix = NameOf(scope);
 
     public string ConfigurationFile => Path.Combine(directory, $"{prefix}.cfg");
@@ -19,6 +21,10 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 
     private string CheckSocket => $"abns@patroni-raft-{plan.Port}";
 
+    private int Reserve => StatusConnections + (ConnectionsPerMember * cluster.Members.Count);
+
+    private string RejectWhenFull => $"tcp-request content reject if {{ lua.{prefix}-is-full -m bool }}";
+
     /// <summary>A name that is safe in a configuration and as a file name.</summary>
     public static string NameOf(string text) => Unsafe().IsMatch(text) ? $"{Unsafe().Replace(text, "_")}-{StableHash.Of(text):x8}" : text;
 
@@ -26,7 +32,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
     public GeneratedFile[] Render() =>
     [
         new(RootsFile, cluster.Roots + plan.OwnRoots),
-        new(ScriptFile, new HaproxyScript(prefix, CheckSocket).Render(), "--"),
+        new(ScriptFile, new HaproxyScript(prefix, CheckSocket, Reserve).Render(), "--"),
         new(ConfigurationFile, string.Join("\n\n", Clients(), Status(), Checks(), ForEach(Agent, "\n\n")) + "\n"),
     ];
 
@@ -60,6 +66,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             {{Bind(plan.Port)}}
             maxconn 10000
             tcp-request inspect-delay 35s
+            {{RejectWhenFull}}
             tcp-request content lua.{{prefix}}-await-primary
             # Only use-server routes connections. The state of a server decides when its sessions are closed.
             option persist
@@ -78,6 +85,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
         listen {{prefix}}-replicas
             {{Bind(plan.ReplicaPort)}}
             maxconn 10000
+            {{RejectWhenFull}}
             balance leastconn
             retries 2
             option redispatch 1
@@ -95,7 +103,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             frontend {{prefix}}-status
                 mode http
                 {{Bind(plan.StatusPort)}}
-                maxconn 100
+                maxconn {{StatusConnections}}
                 timeout client 5s
                 timeout http-request 5s
                 acl has_member nbsrv({{prefix}}-is-primary) gt 0

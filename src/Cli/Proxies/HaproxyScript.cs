@@ -3,9 +3,10 @@ namespace Patroni.Raft.Cli.Proxies;
 /// <summary>Renders the Lua script for the configuration of <see cref="HaproxyFiles"/>.</summary>
 /// <param name="prefix">The beginning of all names.</param>
 /// <param name="socket">The beginning of the addresses of the internal sockets.</param>
-internal sealed class HaproxyScript(string prefix, string socket)
+/// <param name="reserve">The connections that clients must leave for the checks and the status port.</param>
+internal sealed class HaproxyScript(string prefix, string socket, int reserve)
 {
-    public string Render() => string.Join("\n\n", Hold(), Reload()) + "\n";
+    public string Render() => string.Join("\n\n", Hold(), Admission(), Reload()) + "\n";
 
     private string Hold() => $$"""
         local function has_primary(fetches)
@@ -28,6 +29,19 @@ internal sealed class HaproxyScript(string prefix, string socket)
             socket:settimeout(32)
             if socket:connect("{{socket}}-signal") then socket:receive() end
             socket:close()
+        end)
+        """;
+
+    private string Admission() => $$"""
+        -- The checks pass through frontends too, and would stop if clients took all of the process's connections.
+        core.register_fetches("{{prefix}}-is-full", function(txn)
+            local info = core.get_info()
+            local needed = info.CurrConns
+            if not has_primary(txn.f) then
+                -- Each waiting client needs a second connection, which it may not have opened yet.
+                needed = needed + math.max(0, txn.f:fe_conn("{{prefix}}-primary") - txn.f:fe_conn("{{prefix}}-signal"))
+            end
+            return needed > info.Maxconn - math.min({{reserve}}, info.Maxconn // 4)
         end)
         """;
 

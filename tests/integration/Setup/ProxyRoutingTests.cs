@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Npgsql;
 using Patroni.Raft.IntegrationTests.Backups;
 using Xunit;
@@ -32,6 +33,27 @@ public sealed class ProxyRoutingTests
         await AssertEndsAsync(writer);
         await Wait.UntilAsync("a new primary behind the proxy",
             async () => (await proxy.PsqlAsync(proxy.Port, "SELECT pg_is_in_recovery()")).Output == "f\n");
+    });
+
+    [Fact]
+    public Task Waiting_clients_leave_room_for_the_health_checks() => SetupCluster.RunAsync(async cluster =>
+    {
+        const int Limit = 400;
+        SetupNode a = cluster["a"];
+        using var proxy = new ProxyMachine(cluster);
+        await cluster.InitAsync(a);
+        Directory.CreateDirectory(proxy.Directory);
+        await File.WriteAllTextAsync($"{proxy.Directory}/limit.cfg", $"global\n    maxconn {Limit}\n");
+        await proxy.SetUpAsync(["-c", a.File, .. proxy.Options]);
+        await a.StopAsync();
+        await Wait.UntilAsync("the loss of the primary", async () => await StatusOfPrimaryAsync(proxy) == 503);
+
+        Task<bool> first = ReachesPostgresAsync(proxy.Port);
+        Assert.Equal(503, await StatusOfPrimaryAsync(proxy));
+        Task<bool>[] crowd = [.. Enumerable.Range(0, Limit + 100).Select(_ => ReachesPostgresAsync(proxy.Port))];
+        a.Start();
+        Assert.True(await first, "the proxy did not find the primary while the clients waited");
+        Assert.Contains(true, await Task.WhenAll(crowd));
     });
 
     private static async Task<ProxyMachine> FormAsync(SetupCluster cluster, SetupNode primary, params SetupNode[] replicas)
@@ -76,5 +98,24 @@ public sealed class ProxyRoutingTests
         Task<int> query = PortOfAsync(session);
         await Wait.UntilAsync("the end of the session", () => query.IsCompleted);
         await Assert.ThrowsAsync<NpgsqlException>(() => query);
+    }
+
+    private static async Task<int> StatusOfPrimaryAsync(ProxyMachine proxy) =>
+        (await Rest.SendAsync(HttpMethod.Get, $"http://{ProxyMachine.Address}:{proxy.StatusPort}/primary")).Status;
+
+    /// <summary>Asks for TLS, which PostgreSQL answers before it checks its connection limit.</summary>
+    private static async Task<bool> ReachesPostgresAsync(int port)
+    {
+        using var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await client.ConnectAsync(ProxyMachine.Address, port);
+            await client.SendAsync(Convert.FromHexString("0000000804d2162f"));
+            return await client.ReceiveAsync(new byte[1]) == 1;
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
     }
 }
