@@ -11,6 +11,9 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 {
     private const int StatusConnections = 100, ConnectionsPerMember = 8;
 
+    /// <summary>The bytes that follow the length in PostgreSQL's CancelRequest.</summary>
+    private const string CancelCode = "04d2162e";
+
     private readonly string prefix = NameOf(scope);
 
     public string ConfigurationFile => Path.Combine(directory, $"{prefix}.cfg");
@@ -25,6 +28,8 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 
     private string RejectWhenFull => $"tcp-request content reject if {{ lua.{prefix}-is-full -m bool }}";
 
+    private string Fallback => plan.FallsBack ? $"\n    use_backend {prefix}-primary if {{ nbsrv({prefix}-replicas) eq 0 }}" : "";
+
     /// <summary>A name that is safe in a configuration and as a file name.</summary>
     public static string NameOf(string text) => Unsafe().IsMatch(text) ? $"{Unsafe().Replace(text, "_")}-{StableHash.Of(text):x8}" : text;
 
@@ -32,7 +37,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
     public GeneratedFile[] Render() =>
     [
         new(RootsFile, cluster.Roots + plan.OwnRoots),
-        new(ScriptFile, new HaproxyScript(prefix, CheckSocket, Reserve).Render(), "--"),
+        new(ScriptFile, new HaproxyScript(prefix, CheckSocket, Reserve, plan.FallsBack).Render(), "--"),
         new(ConfigurationFile, string.Join("\n\n", Clients(), Status(), Checks(), ForEach(Agent, "\n\n")) + "\n"),
     ];
 
@@ -85,12 +90,17 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
         listen {{prefix}}-replicas
             {{Bind(plan.ReplicaPort)}}
             maxconn 10000
+            tcp-request inspect-delay 5s
             {{RejectWhenFull}}
+            tcp-request content use-service lua.{{prefix}}-cancel if { req.payload(4,4) -m bin {{CancelCode}} }{{Fallback}}
             balance leastconn
             retries 2
             option redispatch 1
+            # HAProxy requires the setting of the tracked backend here too.
+            option httpchk
+            http-check disable-on-404
             default-server on-marked-down shutdown-sessions
-            {{ForEach((name, member) => $"{Server(name, member.Host, member.Port)} track {prefix}-is-replica/{name}")}}
+            {{ForEach((name, member) => $"{Server(name, member.Host, member.Port)} track {prefix}-takes-readers/{name}")}}
         """;
 
     private string Status()
@@ -133,6 +143,12 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
         # A replica is taken out after 5 s, which is longer than a restart of its agent.
         {{Check("is-replica", "inter 1s fall 6")}}
 
+        {{Check("is-current", "inter 1s fall 6")}}
+
+        # The answer 404 is for a replica that lags. It gets no new sessions, and keeps the open ones.
+        {{Check("takes-readers", "inter 100ms fall 1")}}
+            http-check disable-on-404
+
         # All checks pass through this frontend, which keeps the connections to the agents open.
         frontend {{prefix}}-checks
             mode http
@@ -141,8 +157,14 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             {{ForEach((name, _) => $"http-request return status 200 if {{ path /not-replaced/{name} }} {IsPrimary(name)}")}}
             http-request return status 503 if { path_beg /not-replaced/ } { nbsrv({{prefix}}-is-primary) gt 0 }
             http-request return status 200 if { path_beg /not-replaced/ }
-            {{ForEach((name, _) => $"use_backend {prefix}-agent-{name} if METH_OPTIONS {{ path /is-primary/{name} /is-replica/{name} }}")}}
+            {{ForEach((name, _) => ReaderAnswer(200, "is-current", name))}}
+            {{ForEach((name, _) => ReaderAnswer(404, "is-replica", name))}}
+            http-request return status 503 if { path_beg /takes-readers/ }
+            {{ForEach((name, _) => $"use_backend {prefix}-agent-{name} if METH_OPTIONS {{ path /is-primary/{name} /is-replica/{name} /is-current/{name} }}")}}
         """;
+
+    private string ReaderAnswer(int status, string question, string name) =>
+        $"http-request return status {status} if {{ path /takes-readers/{name} }} {{ srv_is_up({prefix}-{question}/{name}) }}";
 
     private string Check(string question, string timing) => $"""
         backend {prefix}-{question}
@@ -164,7 +186,8 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
                 mode http
                 timeout server 3s
                 http-reuse always
-                http-request set-uri /replica?lag=16MB if { path_beg /is-replica/ }
+                http-request set-uri /replica if { path_beg /is-replica/ }
+                http-request set-uri /replica?lag=16MB if { path_beg /is-current/ }
                 http-request set-uri /primary?wait_while=200 if { path_beg /is-primary/ } {{IsPrimary(name)}}
                 http-request set-uri /primary?wait_while=503 if { path_beg /is-primary/ }
                 {{Server(name, api.IdnHost, api.Port)}}{{tls}}

@@ -4,9 +4,12 @@ namespace Patroni.Raft.Cli.Proxies;
 /// <param name="prefix">The beginning of all names.</param>
 /// <param name="socket">The beginning of the addresses of the internal sockets.</param>
 /// <param name="reserve">The connections that clients must leave for the checks and the status port.</param>
-internal sealed class HaproxyScript(string prefix, string socket, int reserve)
+/// <param name="fallsBack">Whether clients of the replicas' port can wait for the primary.</param>
+internal sealed class HaproxyScript(string prefix, string socket, int reserve, bool fallsBack)
 {
-    public string Render() => string.Join("\n\n", Hold(), Admission(), Reload()) + "\n";
+    private string FallbackClients => fallsBack ? $" + txn.f:fe_conn(\"{prefix}-replicas\")" : "";
+
+    public string Render() => string.Join("\n\n", Hold(), Admission(), Reload(), Cancel()) + "\n";
 
     private string Hold() => $$"""
         local function has_primary(fetches)
@@ -39,7 +42,8 @@ internal sealed class HaproxyScript(string prefix, string socket, int reserve)
             local needed = info.CurrConns
             if not has_primary(txn.f) then
                 -- Each waiting client needs a second connection, which it may not have opened yet.
-                needed = needed + math.max(0, txn.f:fe_conn("{{prefix}}-primary") - txn.f:fe_conn("{{prefix}}-signal"))
+                local clients = txn.f:fe_conn("{{prefix}}-primary"){{FallbackClients}}
+                needed = needed + math.max(0, clients - txn.f:fe_conn("{{prefix}}-signal"))
             end
             return needed > info.Maxconn - math.min({{reserve}}, info.Maxconn // 4)
         end)
@@ -49,7 +53,7 @@ internal sealed class HaproxyScript(string prefix, string socket, int reserve)
         -- For each port, the checks that decide when its sessions end.
         local session_checks = {
             ["{{prefix}}-primary"] = "{{prefix}}-not-replaced",
-            ["{{prefix}}-replicas"] = "{{prefix}}-is-replica",
+            ["{{prefix}}-replicas"] = "{{prefix}}-takes-readers",
         }
 
         local function is_up(backend, name)
@@ -86,6 +90,30 @@ internal sealed class HaproxyScript(string prefix, string socket, int reserve)
             while true do
                 core.msleep(250)
                 if core.get_info().Stopping == 1 then pcall(follow_current_worker) end
+            end
+        end)
+        """;
+
+    private string Cancel() => $$"""
+        -- A cancel request has a connection of its own. Every server gets it, and only the one with that session acts.
+        core.register_service("{{prefix}}-cancel", "tcp", function(applet)
+            local header = applet:receive(4)
+            local length = #header == 4 and string.unpack(">I4", header) or 0
+            if length < 16 or length > 268 then return end
+            local request = header .. applet:receive(length - 4)
+            local sockets = {}
+            for name, server in pairs(core.backends["{{prefix}}-replicas"].servers) do
+                if is_up("{{prefix}}-is-replica", name) or is_up("{{prefix}}-is-primary", name) then
+                    local socket = core.tcp()
+                    socket:settimeout(2)
+                    if socket:connect(server:get_addr()) then socket:send(request) end
+                    table.insert(sockets, socket)
+                end
+            end
+            -- The client sends its next query when this connection closes, so the servers must have finished.
+            for _, socket in ipairs(sockets) do
+                socket:receive()
+                socket:close()
             end
         end)
         """;

@@ -19,6 +19,9 @@ internal sealed record ProxyPlan(
 {
     public const string Suffix = ".proxy.json";
 
+    /// <summary>Whether the replicas' port leads to the primary while no replica takes new sessions.</summary>
+    public bool FallsBack { get; init; }
+
     /// <summary>The stored plans in a directory of <c>--directory</c>, or else in the usual one.</summary>
     public static string[] FilesIn(string? directory) =>
         Directory.Exists(directory ??= ProxyService.Haproxy.Directory) ? Directory.GetFiles(directory, "*" + Suffix) : [];

@@ -23,6 +23,8 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
     };
     private readonly Option<bool> pooler = new("--pgbouncer") { Description = "Also set up PgBouncer, which hides switchovers from clients" };
     private readonly Option<bool> print = new("--print") { Description = "Only print the files, and change nothing" };
+    private readonly Option<string?> fallback = new Option<string?>("--replica-fallback")
+    { Description = "Where the port for the replicas leads while no replica is current (default: none)" }.OneOf(["primary", "none"]);
     private readonly Option<string?>
         address = SetupOptions.Text("--address", "HOST", "Address under which the members reach this machine"),
         endpoint = SetupOptions.Text("--endpoint", "NAME", "Name that clients use (default: the cluster's endpoint, or the address)"),
@@ -38,7 +40,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
     public Command Create()
     {
         var setup = new Command("setup", "Set up or update HAProxy, and optionally PgBouncer, on this machine")
-            { token, pooler, endpoint, address, port, replicaPort, statusPort, poolerPort, roots, directory, scope, print };
+            { token, pooler, endpoint, address, port, replicaPort, fallback, statusPort, poolerPort, roots, directory, scope, print };
         setup.SetAction(SetUpAsync);
 
         var removed = new Argument<string>("ADDRESS") { Description = "The address of the proxy" };
@@ -99,6 +101,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             ReplicaPort = Port(replicaPort) ?? stored.ReplicaPort,
             StatusPort = Port(statusPort) ?? stored.StatusPort,
             PoolerPort = Port(poolerPort) ?? (stored.PoolerPort == 0 && parsed.GetValue(pooler) ? DefaultPoolerPort : stored.PoolerPort),
+            FallsBack = parsed.GetValue(fallback) is { } choice ? choice == "primary" : stored.FallsBack,
             OwnRoots = parsed.GetValue(roots) is { } file ? ReadRoots(file) : stored.OwnRoots,
         };
         int[] ports = [plan.Port, plan.ReplicaPort, plan.StatusPort, plan.PoolerPort];

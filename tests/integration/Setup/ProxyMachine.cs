@@ -18,12 +18,15 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
     ];
 
     private Process? haproxy, pooler;
+    private int reloadedAt;
 
     public string Directory { get; } = Path.Combine(cluster.Root, "proxy files");
     public int Port { get; } = Ports.Free();
     public int ReplicaPort { get; } = Ports.Free();
     public int StatusPort { get; } = Ports.Free();
     public int PoolerPort { get; } = Ports.Free();
+
+    private string Log => File.ReadAllText($"{cluster.Root}/haproxy.log");
 
     public string[] Options =>
     [
@@ -73,6 +76,9 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
     public Task AwaitAnswerAsync(int port, SetupNode node) => Wait.UntilAsync($"{node.Name} behind port {port}",
         async () => (await PsqlAsync(port, "SHOW port")).Output == $"{node.Port}\n");
 
+    /// <summary>A new worker takes every member for a current replica until its first checks, which it logs.</summary>
+    public Task AwaitLogAsync(string text) => Wait.UntilAsync($"'{text}' in HAProxy's log", () => Log[reloadedAt..].Contains(text));
+
     public void Dispose()
     {
         foreach (Process process in new[] { haproxy, pooler }.OfType<Process>())
@@ -84,10 +90,9 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
 
     private async Task ReloadAsync(int master)
     {
-        int Starts() => File.ReadLines($"{cluster.Root}/haproxy.log").Count(static line => line.Contains("Loading success"));
-        int before = Starts();
+        reloadedAt = Log.Length;
         await Shell.MustAsync("sh", "-c", $"kill -USR2 {master} && kill -HUP {pooler!.Id}");
-        await Wait.UntilAsync("the new worker of HAProxy", () => Starts() > before);
+        await AwaitLogAsync("Loading success");
     }
 
     private Process Start(params string[] command) =>

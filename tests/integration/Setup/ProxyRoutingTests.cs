@@ -56,6 +56,28 @@ public sealed class ProxyRoutingTests
         Assert.Contains(true, await Task.WhenAll(crowd));
     });
 
+    [Fact]
+    public Task Readers_can_cancel_and_survive_replication_lag() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b, SetupNode c) = (cluster["a"], cluster["b"], cluster["c"]);
+        using ProxyMachine proxy = await FormAsync(cluster, a, b, c);
+        await CancelAsync(proxy, b, c);
+
+        await using NpgsqlConnection reader = await OpenReaderAsync(proxy, b);
+        foreach (SetupNode replica in new[] { b, c }) await replica.SqlAsync("SELECT pg_wal_replay_pause()");
+        await a.SqlAsync("SELECT pg_logical_emit_message(true, '', repeat('x', 25 * 1024 * 1024))");
+        await Wait.UntilAsync("the refusal of new readers", async () => !await ReachesPostgresAsync(proxy.ReplicaPort));
+        Assert.Equal(b.Port, await PortOfAsync(reader));
+
+        await proxy.SetUpAsync("--replica-fallback", "primary");
+        foreach (string state in new[] { "a is DOWN", "b is stopping", "c is stopping" }) await proxy.AwaitLogAsync($"main-replicas/{state}");
+        await proxy.AwaitAnswerAsync(proxy.ReplicaPort, a);
+        await CancelAsync(proxy, a);
+        await c.SqlAsync("SELECT pg_wal_replay_resume()");
+        await proxy.AwaitAnswerAsync(proxy.ReplicaPort, c);
+        Assert.Equal(b.Port, await PortOfAsync(reader));
+    });
+
     private static async Task<ProxyMachine> FormAsync(SetupCluster cluster, SetupNode primary, params SetupNode[] replicas)
     {
         string join = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. primary.Options]));
@@ -69,7 +91,21 @@ public sealed class ProxyRoutingTests
         var proxy = new ProxyMachine(cluster);
         await proxy.SetUpAsync([await cluster.TokenAsync(primary), .. proxy.Options]);
         await proxy.AwaitAnswerAsync(proxy.Port, primary);
+        await proxy.AwaitLogAsync($"main-replicas/{primary.Name} is DOWN");
+        foreach (SetupNode replica in replicas) await proxy.AwaitAnswerAsync(proxy.ReplicaPort, replica);
         return proxy;
+    }
+
+    /// <summary>Interrupts psql, which then sends a cancel request on a new connection.</summary>
+    private static async Task CancelAsync(ProxyMachine proxy, params SetupNode[] servers)
+    {
+        string query = $"SELECT pg_sleep(50), {proxy.ReplicaPort}";
+        Task<Printed> running = proxy.PsqlAsync(proxy.ReplicaPort, query);
+        await Wait.UntilAsync("the query to run", async () => (await Task.WhenAll(servers.Select(server =>
+            server.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")))).Contains("1"));
+        int psql = Assert.Single(ProcessControl.Where(id => File.ReadAllText($"/proc/{id}/cmdline").Contains(query)));
+        ProcessControl.Signal(psql, ProcessControl.SigInt);
+        Assert.Contains("canceling statement due to user request", (await running).Error);
     }
 
     private static Task<NpgsqlConnection> OpenReaderAsync(ProxyMachine proxy, SetupNode replica) =>
