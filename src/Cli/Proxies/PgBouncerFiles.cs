@@ -79,6 +79,8 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
         if (cluster.Roots.Length > 0)
         {
             yield return $"client_tls_sslmode = {(cluster.RequiresTls ? "require" : "prefer")}";
+            // Without this, PgBouncer loads the system's CAs, and does not start on a host that has none.
+            yield return $"client_tls_ca_file = {RootsFile}";
             yield return $"client_tls_cert_file = {CertificateFile}\nclient_tls_key_file = {CertificateFile}";
         }
         if (version >= Modern) yield return "auth_dbname = patroni_raft_auth\nmax_prepared_statements = 200";
