@@ -24,6 +24,9 @@ public static class Route
 {
     private static ReadOnlySpan<byte> SslRequest => [0, 0, 0, 8, 4, 210, 22, 47];
 
+    /// <summary>Yes, no, or an error message. Any other byte is from another program, such as an HTTP server.</summary>
+    private static ReadOnlySpan<byte> PostgresAnswers => "SNE"u8;
+
     /// <summary>Looks.</summary>
     /// <param name="address">Where.</param>
     /// <param name="limit">How long connection and answer may take, each.</param>
@@ -38,7 +41,10 @@ public static class Route
         {
             NetworkStream stream = client.GetStream();
             await stream.WriteAsync(SslRequest.ToArray(), patience.Token);
-            return await stream.ReadAsync(new byte[1], patience.Token) == 1 ? RouteAnswer.Answers : RouteAnswer.Closes;
+            byte[] answer = new byte[1];
+            return await stream.ReadAsync(answer, patience.Token) == 1 && PostgresAnswers.Contains(answer[0])
+                ? RouteAnswer.Answers
+                : RouteAnswer.Closes;
         }
         catch (Exception error) when (error is IOException or SocketException)
         {

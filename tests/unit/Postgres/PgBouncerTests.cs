@@ -117,6 +117,12 @@ public sealed class PgBouncerTests : IDisposable
         asked = Route.AskAsync(address, Long, default);
         (await listener.AcceptSocketAsync()).Dispose();
         Assert.Equal(RouteAnswer.Closes, await asked);
+        asked = Route.AskAsync(address, Long, default);
+        using (Socket webServer = await listener.AcceptSocketAsync())
+        {
+            await webServer.SendAsync("HTTP/1.1 400 Bad request\r\n"u8.ToArray());
+            Assert.Equal(RouteAnswer.Closes, await asked);
+        }
         listener.Stop();
         Assert.Equal(RouteAnswer.Unreachable, await Route.AskAsync(address, Long, default));
     }
