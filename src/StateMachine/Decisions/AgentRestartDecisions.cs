@@ -15,7 +15,11 @@ public static class AgentRestartDecisions
     /// <summary>Why the cluster needs its agents at present, or null.</summary>
     public static string? WhyNotNow(ClusterState state, long unixNowMs) =>
         state.Leadership is not Led ? "the cluster has no leader"
-        : state.Handover?.IsDue(unixNowMs) == true || state.HeldClients is not null ? "a switchover is in progress"
+        : state.Handover?.IsDue(unixNowMs) == true ? "a switchover is in progress"
+        : ClientWatch.IsOver(state)
+            ? $"the poolers {string.Join(", ", state.HeldClients!.Poolers)} have not resumed after the last switchover; "
+                + "remove a lost pooler with 'patroni-raft proxy remove ADDRESS', or from pooler.hosts"
+        : state.HeldClients is not null ? "a switchover is in progress"
         : state.HoldsPrimary ? "a major upgrade is in progress"
         : null;
 

@@ -55,7 +55,19 @@ public static class ClientRules
         [.. hold.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler) && !view.Observed.Poolers.HasResumed(hold, pooler))];
 
     internal static IEnumerable<ReportResumed> News(NodeView view, ClientHold hold) =>
-        hold.Poolers.Where(pooler => view.Observed.Poolers.HasResumed(hold, pooler)).Select(pooler => new ReportResumed(view.Self, hold.Index, pooler));
+        hold.Poolers.Where(pooler => view.Observed.Poolers.HasResumed(hold, pooler) || WasRemoved(view, hold, pooler))
+            .Select(pooler => new ReportResumed(view.Self, hold.Index, pooler));
+
+    /// <summary>
+    /// No node resumes a pooler that the operator has removed. Another node may never have known the pooler, so the node
+    /// that paused it decides, and the leader only in its absence.
+    /// </summary>
+    private static bool WasRemoved(NodeView view, ClientHold hold, string pooler)
+    {
+        bool isPresent = view.State.Members.GetValueOrDefault(hold.Node)?.Presence == MemberPresence.Alive;
+        return view is { StateIsCurrent: true, Memory.Clients.OverAtMs: not null } && IsOverdue(view)
+            && view.Self == (isPresent ? hold.Node : view.State.Leader) && !view.Traits.Poolers.Contains(pooler);
+    }
 
     private static bool MayGoOn(NodeView view)
     {

@@ -124,6 +124,27 @@ public sealed class ClientHoldTests
         Assert.Equal(Other, Due(View(C, other.Server, null, ClientRules.OthersWaitMs)));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Pooler_that_was_lost_and_removed_no_longer_blocks_an_agent_restart(bool isFormerPrimaryAlive)
+    {
+        Hold();
+        Promote();
+        cluster.Accept(new ReportResumed(B, Held.Index, Pooler));
+        if (!isFormerPrimaryAlive) cluster.Accept(new ExpireMember(A, cluster.State.Members[A].LastTouchIndex));
+        (NodeName judge, NodeName other) = isFormerPrimaryAlive ? (A, B) : (B, C);
+        NodeView Knowing(NodeName self, long laterMs, params string[] poolers) => View(self, new ServerStopped(), null, laterMs, poolers);
+
+        Assert.Contains(Other, AgentRestartDecisions.WhyNotNow(cluster.State, cluster.NowMs));
+        Assert.Empty(ClientRules.News(Knowing(judge, 15_000, Pooler, Other)));
+        Assert.Empty(ClientRules.News(Knowing(judge, 14_999, Pooler)));
+        Assert.Empty(ClientRules.News(Knowing(judge, 15_000, Pooler).WithStateIsCurrent(false)));
+        Assert.Empty(ClientRules.News(Knowing(other, 15_000, Pooler)));
+        cluster.Accept(Assert.Single(ClientRules.News(Knowing(judge, 15_000, Pooler))));
+        Assert.Null(AgentRestartDecisions.WhyNotNow(cluster.State, cluster.NowMs));
+    }
+
     [Fact]
     public void Only_a_pooler_from_proxy_setup_is_resumed_during_the_promotion()
     {
