@@ -82,6 +82,15 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
             : answer;
     }
 
+    /// <summary>
+    /// Makes PgBouncer forget what it announces to new clients, such as the server's version. Use this only during a
+    /// pause, because it also aborts logins to the server.
+    /// </summary>
+    /// <param name="databases">The databases; all when empty.</param>
+    /// <param name="cancellation">Ends the wait.</param>
+    public Task<PgBouncerAnswer> ForgetServerAsync(ImmutableArray<string> databases, CancellationToken cancellation) =>
+        OrderAsync(databases.IsEmpty ? ["RECONNECT"] : [.. databases.Select(static name => $"RECONNECT {Quote(name)}")], AnswerLimit, cancellation);
+
     private async Task<(PgBouncerAnswer Answer, bool Changed)> PauseSiblingAsync(ImmutableArray<string> databases, TimeSpan limit,
         CancellationToken cancellation)
     {

@@ -118,6 +118,11 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         string[] problems = await Task.WhenAll(hosts.Select(async host =>
         {
             PgBouncerAnswer answer = await OfAsync(() => At(settings, host).PauseAsync(settings.DatabasesOf(host), settings.PauseTimeout, limit));
+            // A major upgrade or its rollback changes the version. A failure here is no reason to cancel either.
+            if (answer.Outcome == PgBouncerOutcome.Done && cluster.Current.State.HoldsPrimary
+                && await OfAsync(() => At(settings, host).ForgetServerAsync(settings.DatabasesOf(host), limit))
+                    is { Outcome: not PgBouncerOutcome.Done } failed)
+                LogStaleVersion(host.ToString(), failed.Text);
             return answer.Outcome switch
             {
                 PgBouncerOutcome.Done => "",
@@ -233,6 +238,10 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The shutdown continues, and some clients may get an error: {Reason}")]
     private partial void LogIncompletePause(string reason);
+
+    [LoggerMessage(Level = LogLevel.Warning,
+        Message = "The pooler {Pooler} may announce the former PostgreSQL version ({Reason}). Run RECONNECT in its console afterwards")]
+    private partial void LogStaleVersion(string pooler, string reason);
 
     [LoggerMessage(Level = LogLevel.Error,
         Message =

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Npgsql;
 using Patroni.Raft.IntegrationTests.Api;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
@@ -61,6 +62,11 @@ public sealed class MajorUpgradeCheckTests
             await cluster.AllRunAsync(17);
             PgbenchResult result = await clients.EndAsync();
             Assert.True(result.ExitCode == 0, result.Said);
+            await using (var pooled = new NpgsqlConnection(pooler.ConnectionString))
+            {
+                await pooled.OpenAsync();
+                Assert.StartsWith("17.", pooled.PostgresParameters["server_version"]);
+            }
             Assert.Equal(result.Statements, await primary.SqlAsync<long>("SELECT count(*) FROM paid"));
             Assert.Equal([true, false, true], cluster.Nodes.Zip(lives, static (node, life) => node.Life == life));
             Assert.Equal(10000, await differing.SqlAsync<long>("SELECT count(*) FROM cut"));
