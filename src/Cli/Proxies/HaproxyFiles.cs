@@ -62,6 +62,8 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             timeout client-fin 30s
             option tcpka
             clitcpka-idle 60s
+            clitcpka-intvl 10s
+            clitcpka-cnt 6
             srvtcpka-idle 5s
             srvtcpka-intvl 5s
             srvtcpka-cnt 4

@@ -70,6 +70,10 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             ; HAProxy holds a new connection for up to 30 s while there is no primary.
             server_connect_timeout = 35
             server_login_retry = 0.5
+            ; The transaction of a lost client host ends after two minutes.
+            tcp_keepidle = 60
+            tcp_keepintvl = 10
+            tcp_keepcnt = 6
             ignore_startup_parameters = extra_float_digits
             log_connections = 0
             log_disconnections = 0

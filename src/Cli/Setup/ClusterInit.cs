@@ -133,7 +133,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
         // A rebuilt cluster keeps the timings of its backup, and a standby cluster those of its source.
         if (request.IsProduction) shared = shared.Merge(NodeFile.ProductionTimings()).Merge(NodeFile.FastCrashRecovery(postgres?.Major));
-        if (request.IsProduction && !adopts && source is null) shared = shared.Merge(NodeFile.Tuning());
+        if (request.IsProduction && !adopts && source is null) shared = shared.Merge(NodeFile.Tuning()).Merge(NodeFile.Keepalives());
         if (source is not null) shared = source.AddSettings(shared.Merge(secrets));
         if (followed is not null)
         {

@@ -70,6 +70,10 @@ internal static class NodeFile
         return Map(("bootstrap", Map(("dcs", preparesArchive ? dynamic.With("postgresql", archive) : dynamic))));
     }
 
+    /// <summary>Ends the session of a lost client host after two minutes, which frees its locks. Linux waits two hours.</summary>
+    public static SettingMap Keepalives() => Map(("bootstrap", Map(("dcs", Map(("postgresql", Map(("parameters", Map(
+        ("tcp_keepalives_idle", Number(60)), ("tcp_keepalives_interval", Number(10)), ("tcp_keepalives_count", Number(6)))))))))));
+
     /// <summary>Turns on tuning. The number of workers must agree between the members, so the first node decides it.</summary>
     public static SettingMap Tuning()
     {

@@ -100,6 +100,11 @@ public sealed class ProxySetupTests
         await proxy.AwaitAnswerAsync(proxy.PoolerPort, primary);
         Assert.Equal("", (await proxy.PsqlAsync(proxy.PoolerPort, "CREATE TABLE written (id bigint PRIMARY KEY)")).Error);
 
+        Assert.Equal("120\n", (await proxy.PsqlAsync(proxy.Port, """
+            SELECT current_setting('tcp_keepalives_idle')::int
+                + current_setting('tcp_keepalives_interval')::int * current_setting('tcp_keepalives_count')::int
+            """)).Output);
+
         string superuser = $"user=postgres password={primary.Configuration.Postgresql!.Superuser.Password}";
         foreach (string login in new[] { "user=app password=wrong", "user=app password=app sslmode=disable", superuser })
             Assert.Equal(2, (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT 1", login)).ExitCode);
