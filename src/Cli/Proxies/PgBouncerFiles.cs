@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Status;
@@ -5,11 +6,8 @@ using Patroni.Raft.Postgres.Status;
 namespace Patroni.Raft.Cli.Proxies;
 
 /// <summary>Renders the configuration of a PgBouncer that passes all databases to the local HAProxy.</summary>
-internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster, Version version)
+internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster)
 {
-    /// <summary>The first version in which <c>auth_dbname</c> and prepared statements work with these files.</summary>
-    public static readonly Version Modern = new(1, 21);
-
     private readonly string role = PoolerRoles.NameOf(scope, plan.Address);
 
     public string ConfigurationFile => Path.Combine(directory, "pgbouncer.ini");
@@ -35,7 +33,7 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
     public GeneratedFile[] Render() =>
     [
         new(RootsFile, cluster.Roots + plan.OwnRoots),
-        new(CertificateFile, cluster.Secrets?.Certificate ?? "", IsSecret: true),
+        new(CertificateFile, Certificate(), IsSecret: true),
         new(UsersFile, $"\"{role}\" \"{cluster.Secrets?.Password}\"\n", ";", IsSecret: true),
         new(ConfigurationFile, string.Join('\n', Lines()) + "\n", ";"),
     ];
@@ -47,11 +45,33 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             throw new CliException($"Remove the line [pgbouncer] from {LocalFile}, because it resets all generated settings.");
     }
 
+    public void CreateLocalFile()
+    {
+        if (Path.Exists(LocalFile)) return;
+        GeneratedFile.CreateDirectoryOf(LocalFile);
+        DurableFile.Write(LocalFile, """
+            ; Your own settings, which win over the generated ones.
+            ; Do not add the line [pgbouncer], because it resets all settings.
+
+            """);
+        File.SetUnixFileMode(LocalFile, GeneratedFile.Public);
+    }
+
+    /// <summary>Every registration issues a certificate. An equivalent one stays, because a new one would need a reload.</summary>
+    private string Certificate()
+    {
+        string issued = cluster.Secrets?.Certificate ?? "", present = GeneratedFile.ContentOf(DurableFile.TryRead(CertificateFile) ?? "");
+        return (CertificateIssuer.Read(present, present), CertificateIssuer.Read(issued, issued)) is ({ } old, { } fresh)
+            && old.Issuer == fresh.Issuer && old.Names.SequenceEqual(fresh.Names) && old.End >= fresh.End && old.Begin <= fresh.Begin
+            ? present
+            : issued;
+    }
+
     private IEnumerable<string> Lines()
     {
         string server = $"host=127.0.0.1 port={plan.Port}";
         yield return $"[databases]\n* = {server}";
-        if (version >= Modern) yield return $"patroni_raft_auth = {server} dbname='{cluster.Database.Replace("'", "''")}'";
+        if (plan.HasModernPooler()) yield return $"patroni_raft_auth = {server} dbname='{cluster.Database.Replace("'", "''")}'";
         yield return $"""
 
             [pgbouncer]
@@ -87,7 +107,7 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             yield return $"client_tls_ca_file = {RootsFile}";
             yield return $"client_tls_cert_file = {CertificateFile}\nclient_tls_key_file = {CertificateFile}";
         }
-        if (version >= Modern) yield return "auth_dbname = patroni_raft_auth\nmax_prepared_statements = 200";
+        if (plan.HasModernPooler()) yield return "auth_dbname = patroni_raft_auth\nmax_prepared_statements = 200";
         yield return $"%include {LocalFile}";
     }
 }

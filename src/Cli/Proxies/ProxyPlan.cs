@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Cli.Proxies;
@@ -18,13 +19,17 @@ internal sealed record ProxyPlan(
     string OwnRoots = "", string Token = "", IReadOnlyList<Uri>? Members = null)
 {
     public const string Suffix = ".proxy.json";
+    public const int DefaultPoolerPort = 6432;
 
     /// <summary>Whether the replicas' port leads to the primary while no replica takes new sessions.</summary>
     public bool FallsBack { get; init; }
 
+    /// <summary>The version of PgBouncer at the last setup.</summary>
+    public Version? PoolerVersion { get; init; }
+
     /// <summary>The stored plans in a directory of <c>--directory</c>, or else in the usual one.</summary>
     public static string[] FilesIn(string? directory) =>
-        Directory.Exists(directory ??= ProxyService.Haproxy.Directory) ? Directory.GetFiles(directory, "*" + Suffix) : [];
+        Directory.Exists(directory ??= ProxyProgram.Haproxy.Directory) ? Directory.GetFiles(directory, "*" + Suffix) : [];
 
     /// <summary>Null if the file is missing or damaged.</summary>
     public static ProxyPlan? Load(string path)
@@ -38,6 +43,12 @@ internal sealed record ProxyPlan(
             return null;
         }
     }
+
+    /// <summary>Whether <c>auth_dbname</c> and prepared statements work, which is from PgBouncer 1.21.</summary>
+    public bool HasModernPooler() => PoolerVersion >= new Version(1, 21);
+
+    public ProxyRequest Request(ProxyStep step) =>
+        new(step, Address, Port, StatusPort, PoolerPort, InAllDatabases: !HasModernPooler());
 
     public void Save(string path) => DurableFile.Write(path, JsonSerializer.Serialize(this, ProxyJson.Default.ProxyPlan));
 }

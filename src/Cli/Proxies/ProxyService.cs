@@ -1,59 +1,84 @@
-using System.Text.RegularExpressions;
-using Patroni.Raft.Cli.Setup;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Proxies;
 
-/// <summary>A systemd unit of the distribution. A drop-in makes it read the generated files.</summary>
-/// <param name="Unit">The name of the unit.</param>
-/// <param name="Directory">The directory of the generated files.</param>
-/// <param name="Settings">The lines of the drop-in.</param>
-/// <param name="OwnFile">The configuration of the distribution, which is never changed.</param>
-/// <param name="UsePattern">Matches that file if the operator has put it to use.</param>
-internal sealed record ProxyService(string Unit, string Directory, string Settings, string OwnFile, string UsePattern)
+/// <summary>The systemd service that runs the generated files of one program.</summary>
+/// <param name="Program">The program.</param>
+/// <param name="Stock">The unit of its package.</param>
+/// <param name="IsShared">Whether that unit runs the files, as version 0.5.0 arranged it. Otherwise they have their own unit.</param>
+internal sealed record ProxyService(ProxyProgram Program, StockUnit Stock, bool IsShared)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
+    public string Unit => IsShared ? Program.Name : Program.OwnUnit;
 
-    /// <summary>The unit splits $CONFIG into words, so HAProxy reads both configurations.</summary>
-    public static ProxyService Haproxy { get; } = new("haproxy", "/etc/haproxy/patroni-raft",
-        "Environment=\"CONFIG=/etc/haproxy/haproxy.cfg -f /etc/haproxy/patroni-raft\"", "/etc/haproxy/haproxy.cfg", @"(?m)^\s*bind\s");
+    /// <summary>The user of PgBouncer's package: postgres on Debian, and pgbouncer on RHEL.</summary>
+    public string User => Stock.User.Length > 0 ? Stock.User : Account.Find("pgbouncer")?.Name ?? "postgres";
 
-    public static ProxyService PgBouncer { get; } = new("pgbouncer", "/etc/pgbouncer/patroni-raft",
-        "ExecStart=\nExecStart=pgbouncer /etc/pgbouncer/patroni-raft/pgbouncer.ini\nRestart=always\nLimitNOFILE=16384",
-        "/etc/pgbouncer/pgbouncer.ini", @"(?m)^\s*%include|^\[databases\](\s|[;#].*\n)*[^\s;#\[]");
+    /// <summary>The files that the unit needs besides those of the clusters.</summary>
+    public GeneratedFile[] Files => IsShared ? []
+        : Program == ProxyProgram.Haproxy ? [ProxyUnits.HaproxyGlobal(Program.Directory), ProxyUnits.Haproxy()]
+        : [ProxyUnits.PgBouncer(User)];
 
-    public GeneratedFile DropIn => new($"/etc/systemd/system/{Unit}.service.d/patroni-raft.conf", $"[Service]\n{Settings}\n");
+    /// <summary>Has the digests of the files that the service has last loaded. A failed run thus leaves its reload due.</summary>
+    private string LoadedFile => Path.Combine(Program.Directory, ".loaded");
 
-    public bool HasOwnUse => Regex.IsMatch(DurableFile.TryRead(OwnFile) ?? "", UsePattern);
-
-    /// <summary>Runs the program of the unit.</summary>
-    /// <exception cref="CliException">The program is not installed.</exception>
-    public async Task<ToolResult> RunAsync(string[] arguments, CancellationToken cancellation)
+    /// <param name="program">The program.</param>
+    /// <param name="wantsOwnUnit">Whether a proxy from version 0.5.0 leaves the package's unit.</param>
+    /// <param name="cancellation">Ends the work.</param>
+    public static async Task<ProxyService> FindAsync(ProxyProgram program, bool wantsOwnUnit, CancellationToken cancellation)
     {
-        ToolResult result = await HostProgram.RunAsync(Unit, arguments, Limit, cancellation);
-        if (result.Exit is null) result = await HostProgram.RunAsync($"/usr/sbin/{Unit}", arguments, Limit, cancellation);
-        return result.Exit is not null ? result : throw new CliException($"{Unit} cannot be run. Install the package {Unit}, and repeat the command.");
+        StockUnit stock = await StockUnit.InspectAsync(program, cancellation);
+        bool hasOwnUnit = File.Exists($"{ProxyUnits.Directory}/{program.OwnUnit}.service");
+        return new(program, stock,
+            !wantsOwnUnit && !hasOwnUnit && File.Exists(program.DropIn) && (stock.ReadsGeneratedFiles || !stock.IsRunning));
     }
 
-    public async Task<string> ShowAsync(string property, CancellationToken cancellation) =>
-        (await AgentService.SystemctlAsync(["show", $"--property={property}", "--value", Unit], Limit, cancellation)).Trim();
-
-    /// <summary>Reloads the unit, which keeps its sessions. Only the first use of the drop-in needs a restart.</summary>
-    /// <exception cref="CliException">systemd refuses, or a restart would interrupt other services.</exception>
-    public async Task ApplyAsync(CancellationToken cancellation)
+    /// <summary>Starts the service. A running service is reloaded if a file has changed, which keeps its sessions.</summary>
+    /// <exception cref="CliException">systemd refuses.</exception>
+    public async Task ApplyAsync(Terminal terminal, CancellationToken cancellation)
     {
-        DropIn.Write();
-        await AgentService.SystemctlAsync(["daemon-reload"], Limit, cancellation);
-        await AgentService.SystemctlAsync(["enable", Unit], Limit, cancellation);
+        if (!IsShared) DurableFile.Delete(Program.DropIn);
+        await ProxyProgram.SystemctlAsync(["daemon-reload"], cancellation);
+        if (!IsShared) await LeaveStockUnitAsync(terminal, cancellation);
+        await ProxyProgram.SystemctlAsync(["enable", Unit], cancellation);
 
-        string? command = DurableFile.TryRead($"/proc/{await ShowAsync("MainPID", cancellation)}/cmdline");
-        bool hasDropIn = command?.Contains(Directory, StringComparison.Ordinal) == true;
-        if (command is not null && !hasDropIn && HasOwnUse)
+        string digests = Digests();
+        bool isRunning = await IsRunningAsync(cancellation);
+        if (isRunning && DurableFile.TryRead(LoadedFile) == digests) return;
+        await LoadAsync(isRunning ? "reload" : "restart", digests, cancellation);
+        terminal.Output.WriteLine($"{(isRunning ? "Reloaded" : "Started")} the service {Unit}.");
+    }
+
+    private async Task LoadAsync(string verb, string digests, CancellationToken cancellation)
+    {
+        await ProxyProgram.SystemctlAsync([verb, Unit], cancellation);
+        DurableFile.Write(LoadedFile, digests);
+    }
+
+    private async Task<bool> IsRunningAsync(CancellationToken cancellation) =>
+        (await ProxyProgram.SystemctlAsync(["show", "--property=MainPID", "--value", Unit], cancellation)).Trim() != "0";
+
+    private async Task LeaveStockUnitAsync(Terminal terminal, CancellationToken cancellation)
+    {
+        if (Stock is { IsActive: true, Configuration.IsUsed: false })
         {
-            throw new CliException($"{Unit} needs one restart, which interrupts the services in {OwnFile}. Run 'systemctl restart {Unit}' "
-                + $"at a suitable time, and then 'patroni-raft proxy setup'. If you set CONFIG for the unit, add '-f {Directory}' to it.");
+            await ProxyProgram.SystemctlAsync(["disable", "--now", Program.Name], cancellation);
+            terminal.Output.WriteLine($"Disabled the service {Program.Name}, which serves nothing else.");
         }
-        await AgentService.SystemctlAsync([hasDropIn ? "reload" : "restart", Unit], Limit, cancellation);
+        else if (Stock.ReadsGeneratedFiles)
+        {
+            // A reload would keep the command line, and with it the ports of the proxy.
+            await ProxyProgram.SystemctlAsync(["restart", Program.Name], cancellation);
+            terminal.Output.WriteLine($"Restarted the service {Program.Name} without the files of the proxy.");
+        }
+    }
+
+    /// <summary>One line for the generated files, and one for the operator's files, such as local.ini.</summary>
+    private string Digests()
+    {
+        ILookup<bool, string> texts = Directory.GetFiles(Program.Directory).Order(StringComparer.Ordinal)
+            .Where(path => path != LoadedFile && !path.EndsWith(ProxyPlan.Suffix, StringComparison.Ordinal))
+            .Select(static path => DurableFile.TryRead(path) ?? "").ToLookup(GeneratedFile.HasHeading);
+        return $"{StableHash.Of(string.Concat(texts[true])):x8}\n{StableHash.Of(string.Concat(texts[false])):x8}\n";
     }
 }

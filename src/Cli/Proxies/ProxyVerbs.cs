@@ -14,14 +14,14 @@ namespace Patroni.Raft.Cli.Proxies;
 /// <summary><c>proxy setup</c> and <c>proxy remove</c>.</summary>
 internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
 {
-    private const int DefaultPoolerPort = 6432;
-
     private readonly Argument<string?> token = new("TOKEN")
     {
         Description = "A token from 'token', or - to read it from standard input. Not needed on a member, or to repeat the command",
         Arity = ArgumentArity.ZeroOrOne,
     };
     private readonly Option<bool> pooler = new("--pgbouncer") { Description = "Also set up PgBouncer, which hides switchovers from clients" };
+    private readonly Option<bool> ownUnits = new("--own-units")
+    { Description = "Move a proxy from version 0.5.0 to its own systemd units. This interrupts its clients" };
     private readonly Option<bool> print = new("--print") { Description = "Only print the files, and change nothing" };
     private readonly Option<string?> fallback = new Option<string?>("--replica-fallback")
     { Description = "Where the port for the replicas leads while no replica is current (default: none)" }.OneOf(["primary", "none"]);
@@ -35,12 +35,12 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         port = Values.Integer("--port", "Port for the primary (default: 5000)"),
         replicaPort = Values.Integer("--replica-port", "Port for the replicas (default: 5001)"),
         statusPort = Values.Integer("--status-port", "Port for health checks of the proxy (default: 7000)"),
-        poolerPort = Values.Integer("--pgbouncer-port", $"Port of PgBouncer (default: {DefaultPoolerPort}). Implies --pgbouncer");
+        poolerPort = Values.Integer("--pgbouncer-port", $"Port of PgBouncer (default: {ProxyPlan.DefaultPoolerPort}). Implies --pgbouncer");
 
     public Command Create()
     {
         var setup = new Command("setup", "Set up or update HAProxy, and optionally PgBouncer, on this machine")
-            { token, pooler, endpoint, address, port, replicaPort, fallback, statusPort, poolerPort, roots, directory, scope, print };
+            { token, pooler, endpoint, address, port, replicaPort, fallback, statusPort, poolerPort, roots, directory, scope, ownUnits, print };
         setup.SetAction(SetUpAsync);
 
         var removed = new Argument<string>("ADDRESS") { Description = "The address of the proxy" };
@@ -74,11 +74,12 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         string? target = SetupOptions.FullPath(parsed.GetValue(directory)), name = NameOf(parsed.GetValue(endpoint), "--endpoint");
         if (target?.Any(static letter => letter == '\'' || char.IsControl(letter)) == true)
             throw new CliException("--directory must not contain a quote or a control character.", 2);
+        if (target is not null) SetupOptions.Refuse(parsed, "with --directory", ownUnits);
         if (target is null && !parsed.GetValue(print) && !(Environment.IsPrivilegedProcess && AgentService.HasSystemd))
             throw new CliException("The services need root and systemd. Use sudo, or write only the files with --directory DIR.");
 
         ProxyClient cluster = Connect(parsed, target);
-        ProxyPlan plan = Choose(parsed, ProxyPlan.Load(ProxySetup.PlanFileOf(cluster.Scope, target)) ?? new());
+        ProxyPlan plan = Choose(parsed, ProxyPlan.Load(ProxyFiles.PlanFileOf(cluster.Scope, target)) ?? new());
         if (plan.Address.Length == 0)
         {
             string own = await AddressChoice.TowardsAsync(cluster.FirstNode, cancellation);
@@ -86,7 +87,9 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             ProxyReply described = await cluster.SendAsync(new(ProxyStep.Describe, own), cancellation);
             plan = plan with { Address = await AddressChoice.TowardsAsync(new(described.Members[0].ApiUrl), cancellation) };
         }
-        await new ProxySetup(cluster, plan, target, terminal).RunAsync(name, parsed.GetValue(print), cancellation);
+        if (plan.PoolerPort != 0) plan = plan with { PoolerVersion = await ProxyFiles.ReadPoolerVersionAsync(cancellation) };
+        ProxyFiles files = await ProxyFiles.FindAsync(cluster.Scope, plan, target, parsed.GetValue(ownUnits), cancellation);
+        await new ProxySetup(cluster, files, terminal).RunAsync(name, parsed.GetValue(print), cancellation);
     }
 
     private ProxyPlan Choose(ParseResult parsed, ProxyPlan stored)
@@ -100,7 +103,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             Port = Port(port) ?? stored.Port,
             ReplicaPort = Port(replicaPort) ?? stored.ReplicaPort,
             StatusPort = Port(statusPort) ?? stored.StatusPort,
-            PoolerPort = Port(poolerPort) ?? (stored.PoolerPort == 0 && parsed.GetValue(pooler) ? DefaultPoolerPort : stored.PoolerPort),
+            PoolerPort = Port(poolerPort) ?? (stored.PoolerPort == 0 && parsed.GetValue(pooler) ? ProxyPlan.DefaultPoolerPort : stored.PoolerPort),
             FallsBack = parsed.GetValue(fallback) is { } choice ? choice == "primary" : stored.FallsBack,
             OwnRoots = parsed.GetValue(roots) is { } file ? ReadRoots(file) : stored.OwnRoots,
         };
@@ -121,7 +124,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         string? wanted = parsed.GetValue(scope);
         string[] files = client.ConfigFile(parsed) is not null ? []
             : wanted is null ? ProxyPlan.FilesIn(target)
-            : [ProxySetup.PlanFileOf(wanted, target)];
+            : [ProxyFiles.PlanFileOf(wanted, target)];
         if (files.Length > 1) throw new CliException("This machine is a proxy for several clusters. Choose one with --cluster.", 2);
         if (files is [var file] && ProxyPlan.Load(file) is { } stored && JoinToken.Parse(stored.Token) is { } own)
             return new(own, [.. client.Addresses(parsed), .. stored.Members ?? []], terminal);

@@ -83,9 +83,11 @@ public sealed class ProxySetupTests
         File.Delete(own);
 
         await proxy.SetUpAsync([token, .. proxy.Options]);
-        string stored = string.Concat(Directory.GetFiles(proxy.Directory).Select(File.ReadAllText));
+        string stored = string.Concat(Directory.GetFiles(proxy.Directory).Order().Select(File.ReadAllText));
         Assert.DoesNotContain(member.Configuration.Raft.Password!, stored);
         Assert.DoesNotContain(member.Configuration.Postgresql!.Superuser.Password!, stored);
+        await proxy.SetUpAsync();
+        Assert.Equal(stored, string.Concat(Directory.GetFiles(proxy.Directory).Order().Select(File.ReadAllText)));
         Assert.Contains("need a token", (await proxy.TryAsync("--endpoint", "other.example")).Error);
         string password = (string)JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["token"]!;
         foreach (string secret in new[] { token, password }) await cluster.RefusedAsync("token", ["join", secret, .. cluster["c"].Options]);

@@ -238,17 +238,51 @@ def point_in_time_recovery(walk):
     walk.do(f"psql -p 5499 app -c 'TABLE orders' && {programs}/pg_ctl stop -D {previous}", user='postgres')
 
 
-def proxy(walk):
-    # Debian starts both services when it installs them.
-    walk.do('systemctl start haproxy pgbouncer', host='node3')
-    token = walk.text('sudo patroni-raft token')
-    walk.section('Set up a proxy', host='node3', replace={'TOKEN': token, './patroni-raft_*_amd64.deb': ''})
+def await_proxy(walk):
     for port in (5000, 5001, 6432):
         walk.call(lambda running, port=port: until(lambda: running.cluster.sql('TABLE orders', '10.34.0.3', port)))
+
+
+def share_stock_units(walk):
+    """Arranges the proxy on node3 as version 0.5.0 did."""
+    drop_ins = {
+        'haproxy': 'Environment="CONFIG=/etc/haproxy/haproxy.cfg -f /etc/haproxy/patroni-raft"',
+        'pgbouncer': 'ExecStart=\nExecStart=pgbouncer /etc/pgbouncer/patroni-raft/pgbouncer.ini',
+    }
+    for name, settings in drop_ins.items():
+        walk.do(f'systemctl disable --now patroni-raft-{name} && cd /etc/systemd/system && mkdir -p {name}.service.d\n'
+                f"rm patroni-raft-{name}.service && echo '[Service]\n{settings}' >{name}.service.d/patroni-raft.conf\n"
+                f'systemctl daemon-reload && systemctl start {name}', host='node3')
+
+
+def proxy(walk):
+    # Debian starts both services when it installs them. RHEL's haproxy.cfg has an example on port 5000.
+    stock = '/etc/haproxy/haproxy.cfg'
+    servers = ''.join(f'server s{port} 127.0.0.1:{port}\n' for port in (4331, 5001, 5002, 5003, 5004))
+    walk.do(f"cp {stock} {stock}.debian && echo 'listen example\nbind *:5000\n{servers}' >>{stock}", host='node3')
+    walk.do('systemctl start haproxy pgbouncer', host='node3')
+    # A minimal host has no system CAs.
+    walk.do('rm -f /etc/ssl/certs/ca-certificates.crt', host='node3')
+    token = walk.text('sudo patroni-raft token')
+    walk.section('Set up a proxy', host='node3', replace={'TOKEN': token, './patroni-raft_*_amd64.deb': ''})
+    walk.do(f'! systemctl is-active haproxy pgbouncer && mv {stock}.debian {stock}', host='node3')
+    await_proxy(walk)
     walk.lead_on('node2')
     walk.do('patroni-raft events | grep 10.34.0.3:6432')
+
+    workers = walk.do('pgrep -x haproxy | xargs', host='node3')
     walk.section('Update a proxy', host='node3')
+    walk.do(f'[ "$(pgrep -x haproxy | xargs)" = "{workers}" ]', host='node3')
     walk.call(lambda running: running.cluster.sql('DELETE FROM orders WHERE false', '10.34.0.3', 6432))
+    walk.section('Restart after a package update', host='node3')
+
+    share_stock_units(walk)
+    walk.do('patroni-raft proxy setup --replica-fallback primary && systemctl is-active haproxy', host='node3')
+    await_proxy(walk)
+    walk.section('Move a proxy from version 0.5.0', host='node3')
+    walk.do('! systemctl is-active haproxy pgbouncer', host='node3')
+    await_proxy(walk)
+
     walk.section('Remove a proxy', 0, replace={'10.0.0.20': '10.34.0.3'})
     walk.section('Remove a proxy', 1, host='node3')
 

@@ -1,0 +1,39 @@
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+
+namespace Patroni.Raft.Cli.Proxies;
+
+/// <summary>What <c>proxy setup</c> prints at its end.</summary>
+internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
+{
+    private readonly ProxyPlan plan = files.Plan;
+
+    public void Print(Terminal terminal)
+    {
+        foreach (string line in Lines()) terminal.Output.WriteLine(line);
+        foreach (string warning in Warnings()) terminal.Error.WriteLine($"Warning: {warning}");
+    }
+
+    private IEnumerable<string> Lines()
+    {
+        yield return $"The proxy at {plan.Address} has the members {string.Join(", ", cluster.Members.Select(static one => one.Name))}.";
+        yield return $"  HAProxy: port {plan.Port} for the primary, port {plan.ReplicaPort} for the replicas, /ready on port {plan.StatusPort}";
+        if (plan.PoolerPort != 0) yield return $"  PgBouncer: port {plan.PoolerPort}. Its clients wait during a switchover";
+        yield return $"  Clients: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate).Libpq()}";
+        if (files.Services.Any(static service => service.IsShared))
+        {
+            yield return "This proxy runs under the units of the distribution. 'patroni-raft proxy setup --own-units' gives it "
+                + "its own units, and interrupts its clients once.";
+        }
+        if (files.Directory is null) yield break;
+
+        yield return $"Start or reload 'haproxy -W -f {files.Haproxy(cluster).ConfigurationFile}'.";
+        if (files.Pooler(cluster) is { } pooler) yield return $"Start or reload 'pgbouncer {pooler.ConfigurationFile}'.";
+    }
+
+    private IEnumerable<string> Warnings()
+    {
+        if (plan.PoolerPort == 0) yield break;
+        if (cluster.Roots.Length == 0) yield return "PgBouncer offers no TLS. Run 'patroni-raft tls enable', and repeat this command.";
+    }
+}

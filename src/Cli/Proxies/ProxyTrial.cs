@@ -1,0 +1,37 @@
+using Patroni.Raft.Agent.Poolers;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+
+namespace Patroni.Raft.Cli.Proxies;
+
+/// <summary>Tries the way of a client through a running proxy.</summary>
+internal sealed class ProxyTrial(ProxyFiles files, ProxyReply cluster)
+{
+    private const string Host = "127.0.0.1";
+
+    private readonly ProxyPlan plan = files.Plan;
+
+    /// <exception cref="CliException">The proxy does not work within 30 s.</exception>
+    public async Task AwaitAsync(Terminal terminal, CancellationToken cancellation)
+    {
+        string units = string.Concat(files.Services.Select(static service => $" -u {service.Unit}"));
+        for (var patience = new Patience(TimeSpan.FromSeconds(30), terminal); await FindObstacleAsync(cancellation) is { } obstacle;)
+            await patience.PauseAsync(obstacle, $"Check the firewall and 'journalctl{units}', and repeat the command.", cancellation);
+    }
+
+    /// <summary>Why a client would fail, or null.</summary>
+    public async Task<string?> FindObstacleAsync(CancellationToken cancellation)
+    {
+        (ProxyStatus? status, _) = await ProxyStatus.ReadAsync(new(Host, plan.StatusPort), cancellation);
+        return status?.Version != cluster.Host.Version() ? "HAProxy does not run the new configuration"
+            : cluster.IsStandbyCluster ? null
+            : !status.HasPrimary ? "HAProxy finds no primary; it must reach the REST APIs, and needs --ca-file if they have your own certificates"
+            : !await AnswersAsync(plan.Port) ? "HAProxy cannot reach the PostgreSQL port of the primary"
+            : plan.PoolerPort == 0 ? null
+            : !await AnswersAsync(plan.PoolerPort) ? "PgBouncer does not answer; a new port needs a restart of its service"
+            : null;
+
+        async Task<bool> AnswersAsync(int port) =>
+            await Route.AskAsync(new(Host, port), TimeSpan.FromSeconds(10), cancellation) == RouteAnswer.Answers;
+    }
+}
