@@ -29,7 +29,21 @@ public sealed record ProxyRequest(
 /// <param name="Secrets">Only after the registration.</param>
 public sealed record ProxyReply(
     ProxyHost Host, IReadOnlyList<ProxyMember> Members, string Roots, bool RequiresTls, bool HasOwnCertificate,
-    bool IsStandbyCluster, string Database, ProxyLogin? Secrets = null);
+    bool IsStandbyCluster, string Database, ProxyLogin? Secrets = null)
+{
+    /// <summary>The registered proxies before this request. Null from an agent of version 0.5.0.</summary>
+    public IReadOnlyList<ProxyHost>? Registered { get; init; }
+
+    /// <summary>Only for a proxy with PgBouncer, and only if the member's PostgreSQL answers.</summary>
+    public PooledServer? Server { get; init; }
+}
+
+/// <summary>The PostgreSQL server behind a PgBouncer.</summary>
+/// <param name="Major">Its major version.</param>
+/// <param name="Connections">The connections that are not reserved for superusers.</param>
+/// <param name="Roles">The roles that can log in through PgBouncer.</param>
+/// <param name="Databases">The databases that accept connections.</param>
+public sealed record PooledServer(int Major, int Connections, int Roles, IReadOnlyList<string> Databases);
 
 /// <summary>A member, the address of its PostgreSQL, and its REST API.</summary>
 public sealed record ProxyMember(string Name, string Host, int Port, string ApiUrl);

@@ -48,6 +48,7 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
             await api.Node.ProposeAsync(reply.Secrets is null ? new RemoveProxy(request.Address) : new SetProxy(reply.Host),
                 new("proxy", "", $"{context.Connection.RemoteIpAddress}", ""), api.Options.LogTimeout, context.RequestAborted);
         }
+        if (request.PoolerPort != 0) reply = reply with { Server = await SurveyAsync() };
         await Reply.Json(context, new EnrollmentResponse(channel.Seal(ApiJson.ToBytes(new EnrollmentResult(Proxy: reply)))));
     }
 
@@ -105,8 +106,13 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
                 [.. members.Select(ProxyRules.AddressesOf)], [.. authorities.OfType<string>().Select(ProxyRules.DigestOf)]),
             [.. members.Select(static one => new ProxyMember(one.Name.Value, one.Report.Host, one.Report.Port, one.Report.ApiUrl))],
             tls?.Roots() ?? "", tls?.Mode == TlsMode.Required, members.Any(static one => one.Report.HasOwnCertificate),
-            state.IsStandbyCluster, node.Postgres!.Database);
+            state.IsStandbyCluster, node.Postgres!.Database)
+        { Registered = state.Proxies ?? [] };
     }
+
+    private async Task<PooledServer?> SurveyAsync() => await PoolerSurvey.TakeAsync(node.Postgres!, context.RequestAborted) is { } found
+        ? new(found.Major, found.Connections, found.Roles, [.. found.Databases.Select(static database => database.Name)])
+        : null;
 
     private ProxyLogin SecretsOf(ProxyHost proxy)
     {

@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Cli.Proxies;
@@ -30,6 +31,12 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
         _ => "prefer",
     };
 
+    /// <summary>The login of the proxy's role at PostgreSQL, with the TLS settings that PgBouncer has for it.</summary>
+    public Credentials ServerLogin => Login(ServerMode);
+
+    /// <summary>The login of the same role at PgBouncer.</summary>
+    public Credentials ClientLogin => Login(cluster.Roots.Length > 0 ? "verify-full" : "disable");
+
     public GeneratedFile[] Render() =>
     [
         new(RootsFile, cluster.Roots + plan.OwnRoots),
@@ -55,6 +62,15 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
 
             """);
         File.SetUnixFileMode(LocalFile, GeneratedFile.Public);
+    }
+
+    private Credentials Login(string mode)
+    {
+        var login = new Credentials { Username = role, Password = cluster.Secrets!.Password };
+        return login with
+        {
+            Options = mode is "verify-full" or "verify-ca" ? login.Options.Add("sslmode", mode).Add("sslrootcert", RootsFile) : login.Options.Add("sslmode", mode),
+        };
     }
 
     /// <summary>Every registration issues a certificate. An equivalent one stays, because a new one would need a reload.</summary>

@@ -31,8 +31,16 @@ internal sealed class ProxySetup(ProxyClient client, ProxyFiles files, Terminal 
         ProxyPorts.RequireFree(files);
         RequireFreePooler();
 
+        bool isNew = cluster.Registered?.All(proxy => proxy.Address != plan.Address) ?? !File.Exists(files.PlanFile);
         cluster = await client.SendAsync(request with { Step = ProxyStep.Register }, cancellation);
-        await InstallAsync(cluster, cancellation);
+        try
+        {
+            await InstallAsync(cluster, cancellation);
+        }
+        catch (Exception error) when (isNew && error is (CliException or IOException or UnauthorizedAccessException))
+        {
+            throw new CliException($"{ErrorText.Of(error)}\n{await WithdrawAsync(cancellation)}");
+        }
         new ProxySummary(files, cluster).Print(terminal);
     }
 
@@ -43,6 +51,20 @@ internal sealed class ProxySetup(ProxyClient client, ProxyFiles files, Terminal 
         {
             throw new CliException($"PgBouncer already serves the cluster of {other}. Nothing was changed. "
                 + "Use another host, or configure a PgBouncer as docs/pooler.md describes.");
+        }
+    }
+
+    /// <summary>The cluster would advertise the proxy, and pause it in every switchover. A known proxy may still have clients.</summary>
+    private async Task<string> WithdrawAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            await client.SendAsync(new(ProxyStep.Remove, plan.Address), cancellation);
+            return $"The proxy was not added to the cluster.{(client.IsMember ? "" : " Give the token again.")}";
+        }
+        catch (CliException error)
+        {
+            return $"The proxy is still registered ({error.Message}). To give it up, run 'patroni-raft proxy remove {plan.Address}' on a member.";
         }
     }
 

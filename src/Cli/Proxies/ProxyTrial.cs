@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Cli.Proxies;
 
@@ -20,7 +21,7 @@ internal sealed class ProxyTrial(ProxyFiles files, ProxyReply cluster)
     }
 
     /// <summary>Why a client would fail, or null.</summary>
-    public async Task<string?> FindObstacleAsync(CancellationToken cancellation)
+    private async Task<string?> FindObstacleAsync(CancellationToken cancellation)
     {
         (ProxyStatus? status, _) = await ProxyStatus.ReadAsync(new(Host, plan.StatusPort), cancellation);
         return status?.Version != cluster.Host.Version() ? "HAProxy does not run the new configuration"
@@ -29,9 +30,29 @@ internal sealed class ProxyTrial(ProxyFiles files, ProxyReply cluster)
             : !await AnswersAsync(plan.Port) ? "HAProxy cannot reach the PostgreSQL port of the primary"
             : plan.PoolerPort == 0 ? null
             : !await AnswersAsync(plan.PoolerPort) ? "PgBouncer does not answer; a new port needs a restart of its service"
-            : null;
+            : await FindLoginObstacleAsync(files.Pooler(cluster)!, cancellation);
 
         async Task<bool> AnswersAsync(int port) =>
             await Route.AskAsync(new(Host, port), TimeSpan.FromSeconds(10), cancellation) == RouteAnswer.Answers;
+    }
+
+    /// <summary>The login through HAProxy alone comes first, because PgBouncer hides the errors of the server.</summary>
+    private async Task<string?> FindLoginObstacleAsync(PgBouncerFiles pooler, CancellationToken cancellation)
+    {
+        // An old PgBouncer looks up a role in the client's database, so pg_hba need not admit it to any other.
+        IEnumerable<string> others = plan.HasModernPooler() ? [] : cluster.Server?.Databases ?? [];
+        string? first = null;
+        foreach (string database in others.Prepend(cluster.Database).Distinct())
+        {
+            if (await PoolerRoles.TryLookupAsync(new(Host, plan.Port), pooler.ServerLogin, database, cancellation) is { } refusal)
+            {
+                first ??= refusal;
+                continue;
+            }
+            return await PoolerRoles.TryLookupAsync(new(Host, plan.PoolerPort), pooler.ClientLogin, database, cancellation) is { } failure
+                ? $"the login through PgBouncer fails ({failure}); check {pooler.LocalFile}"
+                : null;
+        }
+        return $"PgBouncer's role cannot log in to the primary ({first}); pg_hba must admit that role from this host";
     }
 }

@@ -16,13 +16,13 @@ public sealed class LocalServer : IAsyncDisposable
 
     // Asked at every connection: at first there may be no data directory, and a server that was started again may listen elsewhere, or be of another version.
     private readonly Func<PostgresAddress> address;
-    private readonly Func<string> ofSession;
+    private readonly Func<string?> ofSession;
     private readonly string database;
     private readonly Lock gate = new();
     private readonly Credentials user;
     private readonly Dictionary<string, NpgsqlDataSource> sources = [];
 
-    private LocalServer(Func<PostgresAddress> address, Credentials user, string database, Func<string> ofSession) =>
+    private LocalServer(Func<PostgresAddress> address, Credentials user, string database, Func<string?> ofSession) =>
         (this.address, this.user, this.database, this.ofSession) = (address, user, database, ofSession);
 
     /// <summary>With the password: never for a log or another process.</summary>
@@ -71,10 +71,14 @@ public sealed class LocalServer : IAsyncDisposable
     public static LocalServer At(PostgresAddress address, Credentials user, string database, TimeSpan? statementTimeout) =>
         At(() => address, user, database, () => SessionOptions.Of(0, statementTimeout));
 
-    private static LocalServer At(Func<PostgresAddress> address, Credentials user, string database, Func<string> ofSession) =>
+    /// <summary>A server behind PgBouncer, which refuses session options. Statements must name their schemas.</summary>
+    internal static LocalServer ThroughPooler(PostgresAddress address, Credentials user, string database) =>
+        At(() => address, user, database, static () => null);
+
+    private static LocalServer At(Func<PostgresAddress> address, Credentials user, string database, Func<string?> ofSession) =>
         new(address, user, database, ofSession);
 
-    private static string Describe(PostgresAddress address, Credentials user, string database, string ofSession)
+    private static string Describe(PostgresAddress address, Credentials user, string database, string? ofSession)
     {
         NpgsqlConnectionStringBuilder options = new()
         {
@@ -84,7 +88,7 @@ public sealed class LocalServer : IAsyncDisposable
             Password = user.Password,
             Database = database,
             // Operators of our statements are looked for in the whole path: whoever may make one in a schema of it would have the superuser run what he likes.
-            Options = $"{ofSession} -c search_path=pg_catalog",
+            Options = ofSession is null ? null : $"{ofSession} -c search_path=pg_catalog",
             ApplicationName = "Patroni.Raft",
             // One connection of ours, opened and dropped when we say so: a pool would keep broken ones and hide reconnects.
             Pooling = false,
@@ -150,7 +154,7 @@ public sealed class LocalServer : IAsyncDisposable
 
     private async Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation) where T : IAsyncDisposable
     {
-        (PostgresAddress server, string session) = (address(), ofSession());
+        (PostgresAddress server, string? session) = (address(), ofSession());
         Task<T> login = PasswordChoice.LoginAsync(server, user,
             password => HostLookup.LoginAsync(Describe(server, user with { Password = password }, database, session), user.Options, attempt, cancellation));
         try

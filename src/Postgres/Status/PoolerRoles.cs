@@ -9,6 +9,8 @@ public static class PoolerRoles
     /// <summary>PgBouncer's <c>auth_query</c>.</summary>
     public const string Query = "SELECT * FROM patroni_raft.pooler_login($1)";
 
+    internal const string AcceptsConnections = "datallowconn AND datconnlimit <> -2";
+
     private const string Group = "patroni_raft_proxies";
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(20);
 
@@ -46,9 +48,29 @@ public static class PoolerRoles
             return null;
         }, cancellation);
 
+    /// <summary>Logs in as the role of a proxy, and calls the function as PgBouncer does. Returns the error, or null.</summary>
+    public static async Task<string?> TryLookupAsync(PostgresAddress address, Credentials role, string database, CancellationToken cancellation)
+    {
+        try
+        {
+            await using LocalServer server = LocalServer.ThroughPooler(address, role, database);
+            await server.ScalarAsync("SELECT pg_catalog.count(*) FROM patroni_raft.pooler_login('')", cancellation, Limit);
+            return null;
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
+        {
+            return ErrorText.Of(error);
+        }
+    }
+
+    /// <summary>The condition for the rows of pg_authid that can log in through PgBouncer.</summary>
+    internal static string IsClient(PostgresSettings settings) =>
+        "rolcanlogin AND NOT rolsuper AND NOT rolreplication AND rolname !~ '^patroni_raft_' "
+        + $"AND rolname <> {Users.Literal(settings.RewindCredentials.Username)} AND coalesce(rolvaliduntil > now(), true)";
+
     private static async Task<List<string>> ListDatabasesAsync(NpgsqlConnection connection, CancellationToken cancellation)
     {
-        await using NpgsqlCommand list = new("SELECT datname::text FROM pg_database WHERE datallowconn AND datconnlimit <> -2", connection);
+        await using NpgsqlCommand list = new($"SELECT datname::text FROM pg_database WHERE {AcceptsConnections}", connection);
         await using NpgsqlDataReader reader = await list.ExecuteReaderAsync(cancellation);
         List<string> names = [];
         while (await reader.ReadAsync(cancellation)) names.Add(reader.GetString(0));
@@ -68,8 +90,7 @@ public static class PoolerRoles
         // The last condition matters if default privileges or a broad GRANT let other roles call the function.
         string lookup = $"""
             SELECT rolname::text, rolpassword FROM pg_authid
-            WHERE rolname = $1 AND rolcanlogin AND NOT rolsuper AND NOT rolreplication AND rolname !~ '^patroni_raft_'
-              AND rolname <> {Users.Literal(settings.RewindCredentials.Username)} AND coalesce(rolvaliduntil > now(), true)
+            WHERE rolname = $1 AND {IsClient(settings)}
               AND pg_has_role(session_user, '{Group}', 'member')
             """;
         string[] statements =

@@ -264,6 +264,12 @@ def proxy(walk):
     # A minimal host has no system CAs.
     walk.do('rm -f /etc/ssl/certs/ca-certificates.crt', host='node3')
     token = walk.text('sudo patroni-raft token')
+    # These settings let PgBouncer start and answer, but reject every login.
+    local = '/etc/pgbouncer/patroni-raft/local.ini'
+    walk.do(f"mkdir -p $(dirname {local}) && echo 'auth_type = hba\nauth_hba_file = /dev/null' >{local}", host='node3')
+    walk.do(f"patroni-raft proxy setup {token} --pgbouncer 2>&1 | grep 'login through PgBouncer fails'", host='node3')
+    walk.do("patroni-raft dsn --driver libpq | grep -v port=6432")
+    walk.do(f'rm {local}', host='node3')
     walk.section('Set up a proxy', host='node3', replace={'TOKEN': token, './patroni-raft_*_amd64.deb': ''})
     walk.do(f'! systemctl is-active haproxy pgbouncer && mv {stock}.debian {stock}', host='node3')
     await_proxy(walk)
