@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Linux;
@@ -9,12 +10,20 @@ namespace Patroni.Raft.Cli.Proxies;
 /// <summary>Renders the configuration of a PgBouncer that passes all databases to the local HAProxy.</summary>
 internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster)
 {
+    private const int DefaultPoolSize = 20;
+
     private readonly string role = PoolerRoles.NameOf(scope, plan.Address);
 
     public string ConfigurationFile => Path.Combine(directory, "pgbouncer.ini");
 
     /// <summary>The operator's settings. The file is created once, and never changed.</summary>
     public string LocalFile => Path.Combine(directory, "local.ini");
+
+    /// <summary>The server connections for each role and database.</summary>
+    public int PoolSize =>
+        Regex.Matches(DurableFile.TryRead(LocalFile) ?? "", @"(?m)^[ \t]*default_pool_size[ \t]*=[ \t]*([0-9]{1,6})") is [.., var last]
+            ? int.Parse(last.Groups[1].Value)
+            : DefaultPoolSize;
 
     private string UsersFile => Path.Combine(directory, "userlist.txt");
 
@@ -60,6 +69,9 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             ; Your own settings, which win over the generated ones.
             ; Do not add the line [pgbouncer], because it resets all settings.
 
+            ; After a burst, idle connections make room for other roles and proxies.
+            server_idle_timeout = 15
+
             """);
         File.SetUnixFileMode(LocalFile, GeneratedFile.Public);
     }
@@ -102,7 +114,7 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             ; A switchover pauses the clients between two transactions.
             pool_mode = transaction
             max_client_conn = 5000
-            default_pool_size = 20
+            default_pool_size = {DefaultPoolSize}
             ; HAProxy holds a new connection for up to 30 s while there is no primary.
             server_connect_timeout = 35
             server_login_retry = 0.5

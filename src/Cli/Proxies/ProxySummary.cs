@@ -33,7 +33,22 @@ internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
 
     private IEnumerable<string> Warnings()
     {
-        if (plan.PoolerPort == 0) yield break;
+        if (files.Pooler(cluster) is not { } pooler) yield break;
         if (cluster.Roots.Length == 0) yield return "PgBouncer offers no TLS. Run 'patroni-raft tls enable', and repeat this command.";
+        if (!plan.HasModernPooler())
+        {
+            yield return $"PgBouncer {plan.PoolerVersion} does not support prepared statements, which psycopg 3 and asyncpg use by default. "
+                + $"Install version 1.21 or later, turn them off in the driver, or use port {plan.Port}.";
+        }
+        if (cluster.Server is not { } server) yield break;
+
+        int proxies = 1 + (cluster.Registered?.Count(proxy => proxy.PoolerPort != 0 && proxy.Address != plan.Address) ?? 0);
+        int roles = Math.Max(1, server.Roles);
+        long needed = (long)proxies * roles * pooler.PoolSize;
+        if (needed > server.Connections)
+        {
+            yield return $"The pools can open {needed} connections to one database (proxies: {proxies}, roles: {roles}, pool size: {pooler.PoolSize}), "
+                + $"but max_connections leaves {server.Connections}. Raise that, or lower default_pool_size in {pooler.LocalFile} on every proxy.";
+        }
     }
 }

@@ -21,6 +21,7 @@ public sealed class ProxySetupTests
         await TlsClients.SaveRootsAsync(cluster, a);
         await SetUpFirstAsync(cluster, proxy, a);
         await CheckLoginsAsync(proxy, a);
+        await CheckPoolsAsync(proxy, a);
 
         await cluster.MustAsync(["join", join, .. b.Options]);
         await Wait.UntilAsync("the report of the missing member", async () => (await a.GetAsync("/cluster")).Body.Contains("addresses of b"));
@@ -44,6 +45,8 @@ public sealed class ProxySetupTests
         await proxy.AwaitAnswerAsync(proxy.Port, b);
         await a.IsQuorumStandbyAsync();
 
+        await Wait.UntilAsync("PgBouncer to release its idle connections",
+            async () => await b.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") == "0");
         await cluster.MustAsync("tls", "rotate-ca", "-c", b.File);
         await cluster.RefusedAsync("lacks the new CA", "tls", "rotate-ca", "--finish", "-c", b.File);
         await proxy.SetUpAsync();
@@ -91,6 +94,15 @@ public sealed class ProxySetupTests
         Assert.Contains("need a token", (await proxy.TryAsync("--endpoint", "other.example")).Error);
         string password = (string)JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["token"]!;
         foreach (string secret in new[] { token, password }) await cluster.RefusedAsync("token", ["join", secret, .. cluster["c"].Options]);
+    }
+
+    private static async Task CheckPoolsAsync(ProxyMachine proxy, SetupNode primary)
+    {
+        Assert.DoesNotContain("max_connections", (await proxy.TryAsync()).Error);
+        int limit = int.Parse((await primary.SqlAsync("SHOW max_connections"))!);
+        await File.AppendAllTextAsync($"{proxy.Directory}/local.ini", $"default_pool_size = {limit}\n");
+        Printed warned = await proxy.TryAsync();
+        Assert.True(warned.ExitCode == 0 && warned.Error.Contains("max_connections"), $"{warned}");
     }
 
     /// <summary>The role and the database are newer than the proxy.</summary>
