@@ -39,10 +39,14 @@ internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, Server
         _ => [],
     };
 
-    public static ConnectionStrings Of(TlsReply cluster) =>
-        cluster.Proxies is [var proxy, ..] ? Of(proxy, cluster.HasOwnCertificate) : OfMembers(cluster);
+    public static ConnectionStrings Of(TlsReply cluster, bool pooled = true) =>
+        cluster.Proxies is [var proxy, ..] ? Of(proxy, cluster.HasOwnCertificate, pooled) : OfMembers(cluster);
 
-    public static ConnectionStrings Of(ProxyHost proxy, bool hasOwnCertificate) => new(
+    /// <summary>Without <paramref name="pooled"/>, the string bypasses PgBouncer, which would pass a session's settings on to other clients.</summary>
+    public static ConnectionStrings Of(ProxyHost proxy, bool hasOwnCertificate, bool pooled = true) =>
+        OfProxy(pooled ? proxy : proxy with { PoolerPort = 0 }, hasOwnCertificate);
+
+    private static ConnectionStrings OfProxy(ProxyHost proxy, bool hasOwnCertificate) => new(
         [new(proxy.Endpoint, proxy.ClientPort())],
         proxy.Authorities.IsEmpty ? ServerTrust.Unknown
         : hasOwnCertificate && proxy.PoolerPort == 0 ? ServerTrust.Encrypted

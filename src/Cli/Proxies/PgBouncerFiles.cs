@@ -136,6 +136,8 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             yield return $"client_tls_cert_file = {CertificateFile}\nclient_tls_key_file = {CertificateFile}";
         }
         if (plan.HasModernPooler()) yield return "auth_dbname = patroni_raft_auth\nmax_prepared_statements = 200";
+        // An older server does not report search_path, and PgBouncer would then ignore a client's choice instead of refusing it.
+        if (plan.HasModernPooler() && cluster.Server?.Major >= 18) yield return "track_extra_parameters = IntervalStyle, search_path";
         yield return $"%include {LocalFile}";
     }
 }

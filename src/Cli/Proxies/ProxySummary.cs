@@ -20,6 +20,8 @@ internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
         yield return $"  HAProxy: port {plan.Port} for the primary, port {plan.ReplicaPort} for the replicas, /ready on port {plan.StatusPort}";
         if (plan.PoolerPort != 0) yield return $"  PgBouncer: port {plan.PoolerPort}. Its clients wait during a switchover";
         yield return $"  Clients: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate).Libpq()}";
+        if (plan.PoolerPort != 0)
+            yield return $"  Dumps and migrations: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate, pooled: false).Libpq()}";
         if (files.Services.Any(static service => service.IsShared))
         {
             yield return "This proxy runs under the units of the distribution. 'patroni-raft proxy setup --own-units' gives it "

@@ -86,14 +86,19 @@ internal static class InformationVerbs
         { Description = "Print a multi-host URI of all members, which stays valid after a failover" };
         var driver = new Option<string?>("--driver")
         { Description = "Print a connection string for an application, with TLS and timeouts" }.OneOf(ConnectionStrings.Drivers);
+        var unpooled = new Option<bool>("--unpooled")
+        { Description = "With --driver: bypass PgBouncer, for dumps and migrations" };
         var command = new Command("dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader")
-            { name, role, member, all, driver, ClusterVerb.Group() };
+            { name, role, member, all, driver, unpooled, ClusterVerb.Group() };
         command.SetAction(async (parsed, stop) =>
         {
             if (parsed.GetValue(role) is not null && parsed.GetValue(member) is not null)
             {
                 throw new CliException("--role and --member are mutually exclusive options");
             }
+
+            if (parsed.GetValue(unpooled) && parsed.GetValue(driver) is null)
+                throw new CliException("--unpooled needs --driver, such as --driver libpq.", 2);
 
             var named = parsed.GetValue(member);
             if (named is not null && parsed.GetValue(all))
@@ -108,7 +113,8 @@ internal static class InformationVerbs
                 if (parsed.GetValue(all) || named is not null || parsed.GetValue(role) is not null)
                     throw new CliException("--driver cannot be used with --all, --member or --role.", 2);
                 using SignedClient signed = client.OpenSigned(parsed);
-                ConnectionStrings strings = ConnectionStrings.Of(await new TlsRollout(signed.Found, terminal).ReadAsync(stop));
+                ConnectionStrings strings = ConnectionStrings.Of(
+                    await new TlsRollout(signed.Found, terminal).ReadAsync(stop), pooled: !parsed.GetValue(unpooled));
                 long ttlMs = DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(stop))).TtlMs;
                 terminal.Output.WriteLine(strings.For(chosen, ttlMs));
                 return 0;

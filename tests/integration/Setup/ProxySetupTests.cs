@@ -22,6 +22,7 @@ public sealed class ProxySetupTests
         await SetUpFirstAsync(cluster, proxy, a);
         await CheckLoginsAsync(proxy, a);
         await CheckPoolsAsync(proxy, a);
+        await CheckDumpAsync(cluster, proxy, a);
 
         await cluster.MustAsync(["join", join, .. b.Options]);
         await Wait.UntilAsync("the report of the missing member", async () => (await a.GetAsync("/cluster")).Body.Contains("addresses of b"));
@@ -94,6 +95,17 @@ public sealed class ProxySetupTests
         Assert.Contains("need a token", (await proxy.TryAsync("--endpoint", "other.example")).Error);
         string password = (string)JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["token"]!;
         foreach (string secret in new[] { token, password }) await cluster.RefusedAsync("token", ["join", secret, .. cluster["c"].Options]);
+    }
+
+    /// <summary>pg_dump empties the search_path of its session.</summary>
+    private static async Task CheckDumpAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode member)
+    {
+        string unpooled = (await cluster.MustAsync("dsn", "--driver", "libpq", "--unpooled", "-c", member.File)).Output.Trim();
+        Assert.Contains($"Dumps and migrations: {unpooled}\n", (await proxy.TryAsync()).Output);
+        string dump = await Shell.MustAsync($"{Product.PostgresBinaries}/pg_dump", "--exclude-schema=patroni_raft",
+            $"{unpooled} sslrootcert={cluster.Root}/ca.crt dbname=app user=app password=app");
+        Assert.Contains("CREATE TABLE public.written", dump);
+        Assert.Equal("0\n", (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT count(*) FROM written")).Output);
     }
 
     private static async Task CheckPoolsAsync(ProxyMachine proxy, SetupNode primary)
