@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using System.Net.Sockets;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
@@ -46,7 +47,8 @@ public sealed record PooledDatabase(string Name, string Host, int Port)
 /// <param name="address">Where it is.</param>
 /// <param name="user">One of its <c>admin_users</c>.</param>
 /// <param name="psql">The path of psql.</param>
-public sealed class PgBouncer(PostgresAddress address, Credentials user, string psql)
+/// <param name="secondName">Another administrator, which may have the user's password during a password change.</param>
+public sealed class PgBouncer(PostgresAddress address, Credentials user, string psql, string? secondName = null)
 {
     private const string Console = "pgbouncer", ShowConfig = "SHOW CONFIG", ShowDatabases = "SHOW DATABASES";
     private const int LostConnection = 2;
@@ -171,21 +173,37 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
         if (await Route.ConnectAsync(address, ConnectLimit, cancellation) is { } failure)
             return new(failure == SocketError.ConnectionRefused ? PgBouncerOutcome.Absent : PgBouncerOutcome.Unreachable,
                 $"cannot connect to {address}: {ErrorText.Of(failure)}");
-        List<KeyValuePair<string, string>> conninfo = Conninfo.Pairs(address, user, Console, null, int.MaxValue);
-        conninfo.Add(new("connect_timeout", $"{QueryTimeout.LoginSeconds}"));
         string[] arguments =
         [
-            "-X", "-w", "-A", "-F", "\t", "-P", "footer=off", "-v", $"ON_ERROR_STOP={(stopsAtError ? 1 : 0)}", "-d", Conninfo.Format(conninfo),
+            "-X", "-w", "-A", "-F", "\t", "-P", "footer=off", "-v", $"ON_ERROR_STOP={(stopsAtError ? 1 : 0)}",
             .. orders.SelectMany(static order => new[] { "-c", order }),
         ];
-        ToolResult result = await Psql.RunAsync(psql, [.. arguments], user.Password, limit, cancellation);
-        if (result.Exit?.Code == LostConnection && user.SecondPassword is { } second)
-            result = await Psql.RunAsync(psql, [.. arguments], second, limit, cancellation);
+        ToolResult result = await RunAsync(arguments, limit, cancellation);
         if (result.IsSuccess) return new(PgBouncerOutcome.Done, result.Output);
         return new(
             result.Exit is null
                 ? PgBouncerOutcome.Unfinished
                 : result.Exit.Value.Code == LostConnection ? PgBouncerOutcome.LockedOut : PgBouncerOutcome.Refused, result.Describe());
+    }
+
+    /// <summary>Tries each login until one is accepted. If none is, returns the result of the first.</summary>
+    private async Task<ToolResult> RunAsync(string[] arguments, TimeSpan limit, CancellationToken cancellation)
+    {
+        string?[] passwords = user.SecondPassword is null ? [user.Password] : [user.Password, user.SecondPassword];
+        string[] names = secondName is null ? [user.Username] : [user.Username, secondName];
+        ToolResult? first = null;
+        foreach (Credentials login in from name in names from password in passwords select user with { Username = name, Password = password })
+        {
+            List<KeyValuePair<string, string>> conninfo = Conninfo.Pairs(address, login, Console, null, int.MaxValue);
+            conninfo.Add(new("connect_timeout", $"{QueryTimeout.LoginSeconds}"));
+            long began = Stopwatch.GetTimestamp();
+            ToolResult result = await Psql.RunAsync(psql, ["-d", Conninfo.Format(conninfo), .. arguments], login.Password, limit, cancellation);
+            if (result.Exit?.Code != LostConnection) return result;
+            first ??= result;
+            // A hung PgBouncer would take as long for every other login.
+            if (Stopwatch.GetElapsedTime(began) >= QueryTimeout.Login - TimeSpan.FromSeconds(1)) break;
+        }
+        return first!;
     }
 
     private static string Quote(string name) => $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";

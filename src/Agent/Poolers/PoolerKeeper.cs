@@ -7,6 +7,7 @@ using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
@@ -208,7 +209,8 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         { IsTimeout = true }, []);
     }
 
-    private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.UserOf(host), instance.Settings.Binary("psql"));
+    private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.UserOf(host), instance.Settings.Binary("psql"),
+        settings.Managed.TryGetValue(host, out Credentials? role) ? PoolerRoles.SecondNameOf(role.Username) : null);
 
     /// <summary>Whatever an order ends in is an answer: one that nobody hears of would be waited for for ever.</summary>
     private static async Task<PgBouncerAnswer> OfAsync(Func<Task<PgBouncerAnswer>> order)

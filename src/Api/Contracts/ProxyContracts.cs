@@ -16,7 +16,11 @@ public enum ProxyStep
 /// <summary>The request of <c>proxy setup</c> and <c>proxy remove</c>. See <see cref="ProxyHost"/> for most values.</summary>
 public sealed record ProxyRequest(
     ProxyStep Step, string Address, int Port = 0, int StatusPort = 0, int PoolerPort = 0, string? Endpoint = null,
-    bool InAllDatabases = false);
+    bool InAllDatabases = false)
+{
+    /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each password that the proxy has stored.</summary>
+    public IReadOnlyList<string>? Fingerprints { get; init; }
+}
 
 /// <summary>The answer to a <see cref="ProxyRequest"/>.</summary>
 /// <param name="Host">The proxy as the cluster records it.</param>
@@ -52,4 +56,5 @@ public sealed record ProxyMember(string Name, string Host, int Port, string ApiU
 /// <param name="Password">For its role, for PgBouncer's console, and in place of a token when the command is repeated.</param>
 /// <param name="Fingerprint">Of the group's key that belongs to the password.</param>
 /// <param name="Certificate">PgBouncer's certificate and key.</param>
-public sealed record ProxyLogin(string Password, string Fingerprint, string? Certificate = null);
+/// <param name="Second">The secrets for <c>raft.second_password</c>. Either password can be the one that remains.</param>
+public sealed record ProxyLogin(string Password, string Fingerprint, string? Certificate = null, ProxyLogin? Second = null);

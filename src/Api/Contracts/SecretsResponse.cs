@@ -1,7 +1,13 @@
 namespace Patroni.Raft.Api.Contracts;
 
 /// <summary><c>GET /raft/secrets</c>.</summary>
-public sealed record SecretsResponse(IReadOnlyList<SecretInfo> Secrets);
+public sealed record SecretsResponse(
+    IReadOnlyList<SecretInfo> Secrets,
+    [Doc("Only while the node has a second Raft password.")] IReadOnlyList<ProxySecretInfo>? Proxies = null);
+
+/// <summary>A proxy during a change of the Raft password.</summary>
+public sealed record ProxySecretInfo(
+    string Address, [Doc("Whether the proxy has told this node that it has both passwords.")] bool HasBoth);
 
 /// <summary>A password that the node has loaded. Within a cluster, equal passwords of one name have equal fingerprints.</summary>
 public sealed record SecretInfo(

@@ -36,6 +36,8 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
             return;
         }
 
+        if (request.Fingerprints is { } stored && ProxyRules.Find(state, request.Address) is not null)
+            api.ProxyFingerprints[request.Address] = stored;
         ProxyReply reply = Describe(state);
         if (request.Step == ProxyStep.Register) reply = reply with { Secrets = SecretsOf(reply.Host) };
         if (request.Step != ProxyStep.Describe)
@@ -117,8 +119,13 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
     private ProxyLogin SecretsOf(ProxyHost proxy)
     {
         string[] names = [.. new[] { proxy.Address, proxy.Endpoint, "localhost", "127.0.0.1", "::1" }.Distinct()];
-        return new(ProxySecrets.OfProxy(security, proxy.Address)[0], JoinChannel.Fingerprint(JoinChannel.GroupKeys(security).First()),
-            proxy.PoolerPort == 0 || tls is null ? null : CertificateIssuer.Issue(tls.Signer, new(names, Lifetime), DateTimeOffset.UtcNow));
+        ProxyLogin[] logins =
+            [.. ProxySecrets.OfProxy(security, proxy.Address).Zip(ProxySecrets.Fingerprints(security), static (password, key) => new ProxyLogin(password, key))];
+        return logins[0] with
+        {
+            Certificate = proxy.PoolerPort == 0 || tls is null ? null : CertificateIssuer.Issue(tls.Signer, new(names, Lifetime), DateTimeOffset.UtcNow),
+            Second = logins.ElementAtOrDefault(1),
+        };
     }
 
     private async Task<string?> ChangeRoleAsync(ClusterState state, ProxyLogin? login)

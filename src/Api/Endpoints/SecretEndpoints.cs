@@ -3,6 +3,7 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Api.Endpoints;
 
@@ -23,8 +24,14 @@ internal static class SecretEndpoints
         ];
         context.Response.Headers.CacheControl = "no-store";
         await Reply.Json(context, new SecretsResponse([.. secrets.Select(static secret => new SecretInfo(
-            secret.Name, secret.Fingerprint, secret.SecondFingerprint, secret.Stored?.ToString().ToLowerInvariant()))]));
+            secret.Name, secret.Fingerprint, secret.SecondFingerprint, secret.Stored?.ToString().ToLowerInvariant()))], ProxiesOf(api)));
     }
+
+    private static ProxySecretInfo[]? ProxiesOf(ApiContext api) =>
+        api.View.State.Proxies is { } proxies && ProxySecrets.Fingerprints(JoinTokenEndpoints.SecurityOf(api)) is [_, _] both
+            ? [.. proxies.Select(proxy => new ProxySecretInfo(
+                proxy.Address, api.ProxyFingerprints.TryGetValue(proxy.Address, out IReadOnlyList<string>? stored) && both.All(stored.Contains)))]
+            : null;
 
     private static string? Login(ApiCredentials? user) => user is null ? null : $"{user.UserName}:{user.Password}";
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -36,6 +37,12 @@ internal sealed class ApiContext(INode node, ApiOptions options)
     public ExplainDocument Explanation { get; } = new(node);
 
     public Trend Trend { get; } = new();
+
+    /// <summary>
+    /// By address, the passwords that each proxy has last reported to this node. They stay out of the cluster state, because
+    /// a fingerprint allows guessing the password offline.
+    /// </summary>
+    public ConcurrentDictionary<string, IReadOnlyList<string>> ProxyFingerprints { get; } = new();
 
     /// <summary>Where the API logs.</summary>
     public ILogger Log { get; init; } = NullLogger.Instance;

@@ -17,7 +17,12 @@ internal sealed class SecretComparison
                       select new Report(one.Member, secret.Name, secret.Fingerprint, secret.SecondFingerprint, secret.Stored);
         foreach (var secret in reports.GroupBy(static report => report.Name).Where(static secret => secret.Any(static report => report.First is not null)))
             Compare(secret.Key, [.. secret]);
+        LackingProxies = [.. answers.SelectMany(static one => one.Answer.Proxies ?? []).GroupBy(static proxy => proxy.Address)
+            .Where(static proxy => !proxy.Any(static told => told.HasBoth)).Select(static proxy => proxy.Key)];
     }
+
+    /// <summary>The proxies that no member knows to have both Raft passwords. A proxy reports to one member only.</summary>
+    public IReadOnlyList<string> LackingProxies { get; }
 
     /// <summary>Why the next step of a password change must wait; empty if it need not.</summary>
     public IReadOnlyList<string> Problems => problems;

@@ -50,7 +50,7 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
     [
         new(RootsFile, cluster.Roots + plan.OwnRoots),
         new(CertificateFile, Certificate(), IsSecret: true),
-        new(UsersFile, $"\"{role}\" \"{cluster.Secrets?.Password}\"\n", ";", IsSecret: true),
+        new(UsersFile, Users(), ";", IsSecret: true),
         new(ConfigurationFile, string.Join('\n', Lines()) + "\n", ";"),
     ];
 
@@ -75,6 +75,10 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             """);
         File.SetUnixFileMode(LocalFile, GeneratedFile.Public);
     }
+
+    /// <summary>A user has one password, so the second password needs a second user.</summary>
+    private string Users() => $"\"{role}\" \"{cluster.Secrets?.Password}\"\n"
+        + (cluster.Secrets?.Second is { } second ? $"\"{PoolerRoles.SecondNameOf(role)}\" \"{second.Password}\"\n" : "");
 
     private Credentials Login(string mode)
     {
@@ -110,7 +114,7 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             auth_file = {UsersFile}
             auth_user = {role}
             auth_query = {PoolerRoles.Query}
-            admin_users = {role}
+            admin_users = {role}, {PoolerRoles.SecondNameOf(role)}
             ; A switchover pauses the clients between two transactions.
             pool_mode = transaction
             max_client_conn = 5000

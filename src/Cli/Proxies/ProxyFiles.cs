@@ -82,8 +82,12 @@ internal sealed record ProxyFiles(string Scope, ProxyPlan Plan, string? Director
         }
 
         Uri[] members = [.. cluster.Members.Select(static member => ClusterView.BaseAddress(member.ApiUrl)!)];
-        var token = new JoinToken(Scope, members[0], cluster.Secrets!.Fingerprint, cluster.Secrets.Password);
-        ProxyPlan stored = Plan with { Token = isMember ? "" : token.Format(), Members = members };
+        string[] tokens =
+        [
+            .. new[] { cluster.Secrets, cluster.Secrets!.Second }.OfType<ProxyLogin>()
+                .Select(login => new JoinToken(Scope, members[0], login.Fingerprint, login.Password).Format()),
+        ];
+        ProxyPlan stored = Plan with { Token = isMember ? "" : tokens[0], Tokens = tokens, Members = members };
         GeneratedFile.CreateDirectoryOf(PlanFile);
         stored.Save(PlanFile);
         return stored;

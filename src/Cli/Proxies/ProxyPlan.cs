@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Cli.Proxies;
 
@@ -27,6 +28,9 @@ internal sealed record ProxyPlan(
     /// <summary>The version of PgBouncer at the last setup.</summary>
     public Version? PoolerVersion { get; init; }
 
+    /// <summary>The passwords of this proxy in the form of join tokens: two during a change of the Raft password.</summary>
+    public IReadOnlyList<string>? Tokens { get; init; }
+
     /// <summary>The stored plans in a directory of <c>--directory</c>, or else in the usual one.</summary>
     public static string[] FilesIn(string? directory) =>
         Directory.Exists(directory ??= ProxyProgram.Haproxy.Directory) ? Directory.GetFiles(directory, "*" + Suffix) : [];
@@ -49,6 +53,13 @@ internal sealed record ProxyPlan(
 
     public ProxyRequest Request(ProxyStep step) =>
         new(step, Address, Port, StatusPort, PoolerPort, InAllDatabases: !HasModernPooler());
+
+    /// <summary>Version 0.5.0 stored only <see cref="Token"/>.</summary>
+    public JoinToken[] ParseTokens() => [.. (Tokens ?? [Token]).Select(JoinToken.Parse).OfType<JoinToken>()];
+
+    /// <summary>A description that also tells the cluster which passwords this proxy has.</summary>
+    public ProxyRequest Report() =>
+        Request(ProxyStep.Describe) with { Fingerprints = [.. ParseTokens().Select(static token => token.Fingerprint)] };
 
     public void Save(string path) => DurableFile.Write(path, JsonSerializer.Serialize(this, ProxyJson.Default.ProxyPlan));
 }

@@ -70,12 +70,11 @@ internal sealed class ProxySetup(ProxyClient client, ProxyFiles files, Terminal 
 
     private async Task InstallAsync(ProxyReply cluster, CancellationToken cancellation)
     {
-        files.WriteSecrets(cluster, client.IsMember, terminal);
+        ProxyPlan stored = files.WriteSecrets(cluster, client.IsMember, terminal);
         files.WriteConfiguration(cluster, terminal);
-        if (files.Directory is not null) return;
-
         foreach (GeneratedFile file in UnitFiles) ProxyFiles.Write(file, terminal);
         foreach (ProxyService service in files.Services) await service.ApplyAsync(terminal, cancellation);
-        await new ProxyTrial(files, cluster).AwaitAsync(terminal, cancellation);
+        if (files.Directory is null) await new ProxyTrial(files, cluster).AwaitAsync(terminal, cancellation);
+        if (cluster.Secrets!.Second is not null) await client.SendAsync(stored.Report(), cancellation);
     }
 }

@@ -118,7 +118,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         if (parsed.GetValue(token) is { } text)
         {
             SetupOptions.Refuse(parsed, "with a token", scope);
-            return new(ClusterJoin.ParseToken(text, terminal), client.Addresses(parsed), terminal);
+            return new([ClusterJoin.ParseToken(text, terminal)], client.Addresses(parsed), terminal);
         }
 
         string? wanted = parsed.GetValue(scope);
@@ -126,7 +126,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             : wanted is null ? ProxyPlan.FilesIn(target)
             : [ProxyFiles.PlanFileOf(wanted, target)];
         if (files.Length > 1) throw new CliException("This machine is a proxy for several clusters. Choose one with --cluster.", 2);
-        if (files is [var file] && ProxyPlan.Load(file) is { } stored && JoinToken.Parse(stored.Token) is { } own)
+        if (files is [var file] && ProxyPlan.Load(file) is { Token.Length: > 0 } stored && stored.ParseTokens() is [_, ..] own)
             return new(own, [.. client.Addresses(parsed), .. stored.Members ?? []], terminal);
 
         return OfMember(parsed) is { } member && (wanted ?? member.Scope) == member.Scope ? member

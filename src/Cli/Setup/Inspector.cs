@@ -30,6 +30,9 @@ internal sealed class Inspector(ApiClient api, JoinToken? token = null, string c
     public static CtlSettings Anonymous { get; } =
         new() { Authentication = null, Insecure = true, CaCert = null, CertFile = null, KeyFile = null, KeyFilePassword = null };
 
+    /// <summary>Whether a member has shown the key that belongs to the token.</summary>
+    public bool HasChannel => channel is not null;
+
     public async Task<Inspected> InspectAsync(Uri node, InspectionRequest request, CancellationToken cancellation)
     {
         TimeSpan limit = request.Full ? FullLimit : ShortLimit;

@@ -34,6 +34,11 @@ internal static class SecretsVerb
             ];
             foreach (string problem in problems) terminal.Error.WriteLine(problem);
             if (problems.Length == 0) terminal.Output.WriteLine("All members have loaded the same passwords.");
+            foreach (string proxy in comparison.LackingProxies)
+            {
+                terminal.Error.WriteLine($"Warning: The proxy at {proxy} lacks the second Raft password. "
+                    + "Run 'patroni-raft proxy setup' on that host before you remove a password.");
+            }
             return problems.Length == 0 ? 0 : 1;
         });
     }

@@ -17,6 +17,9 @@ public static class PoolerRoles
     /// <summary>The role of one proxy. A copy of the cluster under another name has other roles.</summary>
     public static string NameOf(string scope, string address) => $"patroni_raft_proxy_{StableHash.Of($"{scope} {address}"):x8}";
 
+    /// <summary>The user of PgBouncer's console that has the second password. PostgreSQL has no such role.</summary>
+    public static string SecondNameOf(string role) => $"{role}_2";
+
     /// <summary>Creates or updates the role and the function on the primary. Returns the error, or null.</summary>
     /// <param name="settings">The instance.</param>
     /// <param name="role">The role of the proxy.</param>

@@ -12,6 +12,9 @@ public static class ProxySecrets
     /// <summary>The password of a proxy. There are two during a change of <c>raft.password</c>, and none without it.</summary>
     public static string[] OfProxy(RaftSecurity security, string address) => Derive(security, $"proxy password {address}");
 
+    /// <summary>The fingerprints of the group's keys, in the order of the passwords.</summary>
+    public static string[] Fingerprints(RaftSecurity security) => [.. JoinChannel.GroupKeys(security).Select(JoinChannel.Fingerprint)];
+
     /// <summary>The secret that replaces a join token on a member.</summary>
     public static string[] OfOperator(RaftSecurity security) => Derive(security, "proxy operator");
 
