@@ -20,6 +20,9 @@ public sealed record ProxyRequest(
 {
     /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each password that the proxy has stored.</summary>
     public IReadOnlyList<string>? Fingerprints { get; init; }
+
+    /// <summary>Whether the request is from <c>proxy update</c>. Only the leader answers it, and not during an operation.</summary>
+    public bool IsUnattended { get; init; }
 }
 
 /// <summary>The answer to a <see cref="ProxyRequest"/>.</summary>
@@ -38,6 +41,9 @@ public sealed record ProxyReply(
     /// <summary>The registered proxies before this request. Null from an agent of version 0.5.0.</summary>
     public IReadOnlyList<ProxyHost>? Registered { get; init; }
 
+    /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each of the member's Raft passwords. Null from version 0.5.0.</summary>
+    public IReadOnlyList<string>? Fingerprints { get; init; }
+
     /// <summary>Only for a proxy with PgBouncer, and only if the member's PostgreSQL answers.</summary>
     public PooledServer? Server { get; init; }
 }
@@ -47,7 +53,10 @@ public sealed record ProxyReply(
 /// <param name="Connections">The connections that are not reserved for superusers.</param>
 /// <param name="Roles">The roles that can log in through PgBouncer.</param>
 /// <param name="Databases">The databases that accept connections.</param>
-public sealed record PooledServer(int Major, int Connections, int Roles, IReadOnlyList<string> Databases);
+/// <param name="DatabasesDigest">Changes when a database is created, also under a former name.</param>
+/// <param name="HasLogin">Whether the proxy's role has its password, and can call the function.</param>
+public sealed record PooledServer(
+    int Major, int Connections, int Roles, IReadOnlyList<string> Databases, string DatabasesDigest, bool HasLogin);
 
 /// <summary>A member, the address of its PostgreSQL, and its REST API.</summary>
 public sealed record ProxyMember(string Name, string Host, int Port, string ApiUrl);

@@ -5,14 +5,17 @@ using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Endpoints;
 
@@ -39,6 +42,8 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         if (request.Fingerprints is { } stored && ProxyRules.Find(state, request.Address) is not null)
             api.ProxyFingerprints[request.Address] = stored;
         ProxyReply reply = Describe(state);
+        // The survey is first, so that a database that is created meanwhile still counts as new.
+        if (request.PoolerPort != 0) reply = reply with { Server = await SurveyAsync() };
         if (request.Step == ProxyStep.Register) reply = reply with { Secrets = SecretsOf(reply.Host) };
         if (request.Step != ProxyStep.Describe)
         {
@@ -50,7 +55,6 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
             await api.Node.ProposeAsync(reply.Secrets is null ? new RemoveProxy(request.Address) : new SetProxy(reply.Host),
                 new("proxy", "", $"{context.Connection.RemoteIpAddress}", ""), api.Options.LogTimeout, context.RequestAborted);
         }
-        if (request.PoolerPort != 0) reply = reply with { Server = await SurveyAsync() };
         await Reply.Json(context, new EnrollmentResponse(channel.Seal(ApiJson.ToBytes(new EnrollmentResult(Proxy: reply)))));
     }
 
@@ -64,8 +68,10 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         if (state.FeatureLevel < ProxyRules.Level)
             return (409, $"Proxies need feature level {ProxyRules.Level}. Upgrade every agent.");
         if (node.Postgres is null) return (503, $"{node.Configuration.Name} is a witness.");
-        if (request.Step != ProxyStep.Describe && (state.Leader != node.Configuration.Name || state.Leadership is not Led))
+        if ((request.Step != ProxyStep.Describe || request.IsUnattended) && (state.Leader != node.Configuration.Name || state.Leadership is not Led))
             return (503, $"{node.Configuration.Name} is not the leader.");
+        if (request.IsUnattended && ClientRules.WhyProxyUpdatesWait(state, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds()) is { } work)
+            return (503, $"The update waits, because {work}.");
 
         ProxyHost? known = ProxyRules.Find(state, request.Address);
         if (request.Step == ProxyStep.Remove && known is null)
@@ -109,18 +115,30 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
             [.. members.Select(static one => new ProxyMember(one.Name.Value, one.Report.Host, one.Report.Port, one.Report.ApiUrl))],
             tls?.Roots() ?? "", tls?.Mode == TlsMode.Required, members.Any(static one => one.Report.HasOwnCertificate),
             state.IsStandbyCluster, node.Postgres!.Database)
-        { Registered = state.Proxies ?? [] };
+        { Registered = state.Proxies ?? [], Fingerprints = ProxySecrets.Fingerprints(security) };
     }
 
-    private async Task<PooledServer?> SurveyAsync() => await PoolerSurvey.TakeAsync(node.Postgres!, context.RequestAborted) is { } found
-        ? new(found.Major, found.Connections, found.Roles, [.. found.Databases.Select(static database => database.Name)])
-        : null;
+    private async Task<PooledServer?> SurveyAsync()
+    {
+        var role = new Credentials
+        {
+            Username = PoolerRoles.NameOf(node.Configuration.Scope, request.Address),
+            Password = ProxySecrets.OfProxy(security, request.Address)[0],
+        };
+        return await PoolerSurvey.TakeAsync(node.Postgres!, role, context.RequestAborted) is { } found
+            ? new(found.Major, found.Connections, found.Roles, [.. found.Databases.Select(static database => database.Name)],
+                StableHash.Of(string.Join(' ', found.Databases.Select(static database => database.Oid))).ToString("x8"), found.HasLogin)
+            : null;
+    }
 
     private ProxyLogin SecretsOf(ProxyHost proxy)
     {
         string[] names = [.. new[] { proxy.Address, proxy.Endpoint, "localhost", "127.0.0.1", "::1" }.Distinct()];
         ProxyLogin[] logins =
-            [.. ProxySecrets.OfProxy(security, proxy.Address).Zip(ProxySecrets.Fingerprints(security), static (password, key) => new ProxyLogin(password, key))];
+        [
+            .. ProxySecrets.OfProxy(security, proxy.Address)
+                .Zip(ProxySecrets.Fingerprints(security), static (password, key) => new ProxyLogin(password, key)),
+        ];
         return logins[0] with
         {
             Certificate = proxy.PoolerPort == 0 || tls is null ? null : CertificateIssuer.Issue(tls.Signer, new(names, Lifetime), DateTimeOffset.UtcNow),

@@ -36,6 +36,7 @@ internal static class HelpExamples
         "secrets",
         "proxy setup TOKEN --pgbouncer",
         "proxy setup --print",
+        "proxy update",
         "proxy remove 10.0.0.20",
         "tls show",
         "tls enable",

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
-using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Values;
 
@@ -43,9 +42,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 
     private static string Bind(int port) => Socket.OSSupportsIPv6 ? $"bind :::{port} v4v6" : $"bind :{port}";
 
-    private static string Server(string name, string host, int port) => TlsSettings.IsName(host)
-        ? $"server {name} {host}:{port}"
-        : throw new CliException($"The member {name} has an invalid host name. Correct its connect_address.");
+    private static string Server(string name, string host, int port) => $"server {name} {host}:{port}";
 
     private string Clients() => $$"""
         global

@@ -87,7 +87,14 @@ internal sealed record ProxyFiles(string Scope, ProxyPlan Plan, string? Director
             .. new[] { cluster.Secrets, cluster.Secrets!.Second }.OfType<ProxyLogin>()
                 .Select(login => new JoinToken(Scope, members[0], login.Fingerprint, login.Password).Format()),
         ];
-        ProxyPlan stored = Plan with { Token = isMember ? "" : tokens[0], Tokens = tokens, Members = members };
+        ProxyPlan stored = Plan with
+        {
+            Token = isMember ? "" : tokens[0],
+            Tokens = tokens,
+            Members = members,
+            DatabasesDigest = cluster.Server?.DatabasesDigest,
+            HasManagedTls = cluster.Roots.Length > 0,
+        };
         GeneratedFile.CreateDirectoryOf(PlanFile);
         stored.Save(PlanFile);
         return stored;

@@ -31,6 +31,12 @@ internal sealed record ProxyPlan(
     /// <summary>The passwords of this proxy in the form of join tokens: two during a change of the Raft password.</summary>
     public IReadOnlyList<string>? Tokens { get; init; }
 
+    /// <summary>The <see cref="PooledServer.DatabasesDigest"/> of the last registration.</summary>
+    public string? DatabasesDigest { get; init; }
+
+    /// <summary>Whether the cluster had managed TLS at the last registration.</summary>
+    public bool HasManagedTls { get; init; }
+
     /// <summary>The stored plans in a directory of <c>--directory</c>, or else in the usual one.</summary>
     public static string[] FilesIn(string? directory) =>
         Directory.Exists(directory ??= ProxyProgram.Haproxy.Directory) ? Directory.GetFiles(directory, "*" + Suffix) : [];

@@ -19,6 +19,9 @@ internal sealed record ProxyService(ProxyProgram Program, StockUnit Stock, bool 
         : Program == ProxyProgram.Haproxy ? [ProxyUnits.HaproxyGlobal(Program.Directory), ProxyUnits.Haproxy()]
         : [ProxyUnits.PgBouncer(User)];
 
+    /// <summary>Whether a generated file has changed since the last load. Only the operator loads the operator's files.</summary>
+    public bool HasUnloadedFiles => DurableFile.TryRead(LoadedFile)?.Split('\n')[0] != Digests().Split('\n')[0];
+
     /// <summary>Has the digests of the files that the service has last loaded. A failed run thus leaves its reload due.</summary>
     private string LoadedFile => Path.Combine(Program.Directory, ".loaded");
 
@@ -47,6 +50,21 @@ internal sealed record ProxyService(ProxyProgram Program, StockUnit Stock, bool 
         if (isRunning && DurableFile.TryRead(LoadedFile) == digests) return;
         await LoadAsync(isRunning ? "reload" : "restart", digests, cancellation);
         terminal.Output.WriteLine($"{(isRunning ? "Reloaded" : "Started")} the service {Unit}.");
+    }
+
+    /// <summary>Reloads a running service, and returns true. A stopped one reads the files at its start.</summary>
+    /// <exception cref="CliException">systemd refuses.</exception>
+    public async Task<bool> TryReloadAsync(Terminal terminal, CancellationToken cancellation)
+    {
+        string digests = Digests();
+        if (!await IsRunningAsync(cancellation))
+        {
+            DurableFile.Write(LoadedFile, digests);
+            return false;
+        }
+        await LoadAsync("reload", digests, cancellation);
+        terminal.Output.WriteLine($"Reloaded the service {Unit}.");
+        return true;
     }
 
     private async Task LoadAsync(string verb, string digests, CancellationToken cancellation)

@@ -10,15 +10,12 @@ internal sealed class ProxySetup(ProxyClient client, ProxyFiles files, Terminal 
 {
     private readonly ProxyPlan plan = files.Plan;
 
-    private GeneratedFile[] UnitFiles => [.. files.Services.SelectMany(static service => service.Files)];
+    private GeneratedFile[] UnitFiles => [.. files.Services.SelectMany(static service => service.Files), .. ProxyTimer.FilesFor(files)];
 
     public async Task RunAsync(string? endpoint, bool onlyPrints, CancellationToken cancellation)
     {
         ProxyRequest request = plan.Request(ProxyStep.Describe) with { Endpoint = endpoint };
-        ProxyReply cluster = await client.SendAsync(request, cancellation);
-        if (cluster.Roots.Length + plan.OwnRoots.Length == 0 && cluster.Members.Any(static one => one.ApiUrl.StartsWith("https:", StringComparison.Ordinal)))
-            throw new CliException("The REST API has your own certificates. Give their CA with --ca-file.");
-
+        ProxyReply cluster = ProxyReplyRules.Require(await client.SendAsync(request, cancellation), plan, isUnattended: false);
         if (onlyPrints)
         {
             foreach (GeneratedFile file in files.Render(cluster).Concat(UnitFiles))
@@ -70,11 +67,13 @@ internal sealed class ProxySetup(ProxyClient client, ProxyFiles files, Terminal 
 
     private async Task InstallAsync(ProxyReply cluster, CancellationToken cancellation)
     {
+        ProxyReplyRules.Require(cluster, plan, isUnattended: false);
         ProxyPlan stored = files.WriteSecrets(cluster, client.IsMember, terminal);
         files.WriteConfiguration(cluster, terminal);
         foreach (GeneratedFile file in UnitFiles) ProxyFiles.Write(file, terminal);
         foreach (ProxyService service in files.Services) await service.ApplyAsync(terminal, cancellation);
         if (files.Directory is null) await new ProxyTrial(files, cluster).AwaitAsync(terminal, cancellation);
+        if (ProxyTimer.FilesFor(files).Length > 0) await ProxyTimer.EnableAsync(cancellation);
         if (cluster.Secrets!.Second is not null) await client.SendAsync(stored.Report(), cancellation);
     }
 }

@@ -22,10 +22,15 @@ internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
         yield return $"  Clients: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate).Libpq()}";
         if (plan.PoolerPort != 0)
             yield return $"  Dumps and migrations: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate, pooled: false).Libpq()}";
-        if (files.Services.Any(static service => service.IsShared))
+        if (ProxyTimer.FilesFor(files).Length > 0) yield return $"  Updates: automatic, by {ProxyTimer.Unit}.timer";
+        else if (files.Services.Any(static service => service.IsShared))
         {
             yield return "This proxy runs under the units of the distribution. 'patroni-raft proxy setup --own-units' gives it "
-                + "its own units, and interrupts its clients once.";
+                + "its own units and automatic updates, and interrupts its clients once.";
+        }
+        else if (files.Directory is null)
+        {
+            yield return "For automatic updates, install patroni-raft in /usr/local/bin, and repeat this command.";
         }
         if (files.Directory is null) yield break;
 

@@ -11,7 +11,7 @@ using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Cli.Proxies;
 
-/// <summary><c>proxy setup</c> and <c>proxy remove</c>.</summary>
+/// <summary><c>proxy setup</c>, <c>proxy update</c> and <c>proxy remove</c>.</summary>
 internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
 {
     private readonly Argument<string?> token = new("TOKEN")
@@ -43,10 +43,14 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             { token, pooler, endpoint, address, port, replicaPort, fallback, statusPort, poolerPort, roots, directory, scope, ownUnits, print };
         setup.SetAction(SetUpAsync);
 
+        var update = new Command("update", "Update the proxies on this machine if their clusters have changed. A timer runs this")
+            { directory };
+        update.SetAction(UpdateAsync);
+
         var removed = new Argument<string>("ADDRESS") { Description = "The address of the proxy" };
         var remove = new Command("remove", "Remove a proxy from the cluster. Run this on a member") { removed };
         remove.SetAction((parsed, stop) => RemoveAsync(parsed, NameOf(parsed.GetValue(removed), "ADDRESS")!, stop));
-        return new("proxy", "Give applications one address, with HAProxy and PgBouncer") { setup, remove };
+        return new("proxy", "Give applications one address, with HAProxy and PgBouncer") { setup, update, remove };
     }
 
     private static string? NameOf(string? text, string option) => text is null || TlsSettings.IsName(text)
@@ -71,12 +75,9 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
 
     private async Task SetUpAsync(ParseResult parsed, CancellationToken cancellation)
     {
-        string? target = SetupOptions.FullPath(parsed.GetValue(directory)), name = NameOf(parsed.GetValue(endpoint), "--endpoint");
-        if (target?.Any(static letter => letter == '\'' || char.IsControl(letter)) == true)
-            throw new CliException("--directory must not contain a quote or a control character.", 2);
+        string? target = TargetOf(parsed), name = NameOf(parsed.GetValue(endpoint), "--endpoint");
         if (target is not null) SetupOptions.Refuse(parsed, "with --directory", ownUnits);
-        if (target is null && !parsed.GetValue(print) && !(Environment.IsPrivilegedProcess && AgentService.HasSystemd))
-            throw new CliException("The services need root and systemd. Use sudo, or write only the files with --directory DIR.");
+        using IDisposable? exclusive = parsed.GetValue(print) ? null : await LockAsync(target, cancellation);
 
         ProxyClient cluster = Connect(parsed, target);
         ProxyPlan plan = Choose(parsed, ProxyPlan.Load(ProxyFiles.PlanFileOf(cluster.Scope, target)) ?? new());
@@ -91,6 +92,44 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         ProxyFiles files = await ProxyFiles.FindAsync(cluster.Scope, plan, target, parsed.GetValue(ownUnits), cancellation);
         await new ProxySetup(cluster, files, terminal).RunAsync(name, parsed.GetValue(print), cancellation);
     }
+
+    /// <summary>A failure of one cluster does not keep the others from their updates. A wait is no failure.</summary>
+    private async Task<int> UpdateAsync(ParseResult parsed, CancellationToken cancellation)
+    {
+        string? target = TargetOf(parsed);
+        using IDisposable? exclusive = await LockAsync(target, cancellation);
+        string[] paths = ProxyPlan.FilesIn(target);
+        if (paths.Length == 0) throw new CliException("This machine has no proxy. Run 'patroni-raft proxy setup' first.");
+
+        int status = 0;
+        foreach (string path in paths)
+        {
+            try
+            {
+                if (ProxyPlan.Load(path) is not { Tokens: not null } plan || plan.ParseTokens() is not [var first, ..] tokens)
+                    throw new CliException("The file is damaged, or from version 0.5.0. Run 'patroni-raft proxy setup' for this cluster once.");
+                ProxyFiles files = await ProxyFiles.FindAsync(first.Scope, plan, target, wantsOwnUnits: false, cancellation);
+                var cluster = new ProxyClient(tokens, [.. client.Addresses(parsed), .. plan.Members ?? []], terminal);
+                if (await new ProxyUpdate(cluster, files, terminal).RunAsync(cancellation) is { } reason)
+                    terminal.Output.WriteLine($"The proxy for {first.Scope} was not checked. {reason}");
+            }
+            catch (Exception error) when (error is CliException or IOException or UnauthorizedAccessException)
+            {
+                terminal.Error.WriteLine($"Error: The proxy of {path} was not updated. {ErrorText.Of(error)}");
+                status = 1;
+            }
+        }
+        return status;
+    }
+
+    private string? TargetOf(ParseResult parsed) => SetupOptions.FullPath(parsed.GetValue(directory)) is var target
+        && target?.Any(static letter => letter == '\'' || char.IsControl(letter)) == true
+        ? throw new CliException("--directory must not contain a quote or a control character.", 2)
+        : target;
+
+    private async Task<IDisposable?> LockAsync(string? target, CancellationToken cancellation) => target is not null ? null
+        : Environment.IsPrivilegedProcess && AgentService.HasSystemd ? await ProxyTimer.LockAsync(terminal, cancellation)
+        : throw new CliException("The services need root and systemd. Use sudo, or write only the files with --directory DIR.");
 
     private ProxyPlan Choose(ParseResult parsed, ProxyPlan stored)
     {

@@ -93,7 +93,7 @@ internal static class TlsVerbs
         TlsState? state = await rollout.SurveyAsync(null, cancellation) ?? throw new CliException(NotEnabled);
         await rollout.CatchUpAsync(state, cancellation);
         IReadOnlyList<ProxyHost> proxies = (await rollout.ReadAsync(cancellation)).Proxies ?? [];
-        string onProxies = $"Run 'patroni-raft proxy setup' again on {string.Join(", ", proxies.Select(static proxy => proxy.Address))} now.";
+        string onProxies = $"Wait for the automatic update of the proxies at {string.Join(", ", proxies.Select(static proxy => proxy.Address))}, or run 'patroni-raft proxy setup' there now.";
         if (!finishes)
         {
             await rollout.SpreadAsync(state.BeginRotation(CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow)) ?? state, cancellation);

@@ -37,7 +37,7 @@ internal static class SecretsVerb
             foreach (string proxy in comparison.LackingProxies)
             {
                 terminal.Error.WriteLine($"Warning: The proxy at {proxy} lacks the second Raft password. "
-                    + "Run 'patroni-raft proxy setup' on that host before you remove a password.");
+                    + "Before you remove a password, wait for its automatic update, or run 'patroni-raft proxy setup' on that host.");
             }
             return problems.Length == 0 ? 0 : 1;
         });

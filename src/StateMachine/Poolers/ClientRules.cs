@@ -32,6 +32,12 @@ public static class ClientRules
     /// <summary>What the log does not know yet of poolers that were told.</summary>
     public static IEnumerable<ReportResumed> News(NodeView view) => view.State.HeldClients is { } hold ? News(view, hold) : [];
 
+    /// <summary>Why a proxy must not update itself now, or null. A reload would strand the clients that wait for a primary.</summary>
+    public static string? WhyProxyUpdatesWait(ClusterState state, long unixNowMs) =>
+        state.Operation is { } operation ? $"operation {operation.Id} ({operation.Kind}) is running"
+        : state.Handover?.IsDue(unixNowMs) == true || (state.HeldClients is not null && !ClientWatch.IsOver(state)) ? "a switchover is in progress"
+        : null;
+
     /// <summary>Whether the time is over for which clients wait at most.</summary>
     public static bool IsOverdue(NodeView view) => view.NowMs >= DeadlineMs(view);
 

@@ -34,8 +34,9 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
         "--pgbouncer-port", $"{PoolerPort}",
     ];
 
-    public Task<Printed> TryAsync(params string[] arguments) => Product.RunProgramAsync(
-        cluster.Root, "env", [.. Variables, .. Product.Executable, "proxy", "setup", "--directory", Directory, .. arguments]);
+    public Task<Printed> TryAsync(params string[] arguments) => RunAsync("setup", arguments);
+
+    public Task<Printed> TryUpdateAsync() => RunAsync("update", []);
 
     /// <summary>Runs the command, and starts or reloads both programs.</summary>
     public async Task SetUpAsync(params string[] arguments)
@@ -87,6 +88,9 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
             process.Dispose();
         }
     }
+
+    private Task<Printed> RunAsync(string verb, string[] arguments) => Product.RunProgramAsync(
+        cluster.Root, "env", [.. Variables, .. Product.Executable, "proxy", verb, "--directory", Directory, .. arguments]);
 
     private async Task ReloadAsync(int master)
     {

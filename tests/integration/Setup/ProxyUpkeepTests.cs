@@ -33,6 +33,75 @@ public sealed class ProxyUpkeepTests
         Assert.Single(JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["tokens"]!.AsArray());
     });
 
+    [Fact]
+    public Task Update_changes_only_what_is_outdated_and_keeps_the_files_after_a_failure() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+        using var proxy = new ProxyMachine(cluster);
+        string join = await InitAsync(cluster, proxy, a);
+        await AssertIdleAsync(proxy, a);
+
+        await a.SqlAsync("DROP SCHEMA patroni_raft CASCADE");
+        await UpdateAsync(proxy);
+        await a.SqlAsync("CREATE DATABASE bare TEMPLATE template0");
+        // Only a PgBouncer before 1.21 needs the function there.
+        Assert.Equal(0, (await proxy.TryUpdateAsync()).ExitCode);
+        foreach (string database in new[] { "postgres", "bare" })
+            Assert.Equal("1\n", (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT 1", $"user=app password=app dbname={database}")).Output);
+
+        // The cluster refuses a registration while this schema has another owner.
+        await a.SqlAsync("ALTER SCHEMA patroni_raft OWNER TO app");
+        await cluster.MustAsync(["join", join, .. b.Options]);
+        string before = FilesOf(proxy);
+        Printed failed = await proxy.TryUpdateAsync();
+        Assert.True(failed.ExitCode == 1 && failed.Output.Contains("main.cfg"), $"{failed}");
+        Assert.Equal(before, FilesOf(proxy));
+        await a.SqlAsync("ALTER SCHEMA patroni_raft OWNER TO postgres");
+        await UpdateAsync(proxy);
+        await proxy.AwaitAnswerAsync(proxy.ReplicaPort, b);
+
+        await cluster.MustAsync("tls", "rotate-ca", "-c", a.File);
+        await UpdateAsync(proxy);
+        await cluster.MustAsync("tls", "rotate-ca", "--finish", "-c", a.File);
+        await UpdateAsync(proxy);
+        await TlsClients.SaveRootsAsync(cluster, a);
+
+        const string New = "the new password of the Raft group";
+        string old = a.Configuration.Raft.Password!;
+        await SetPasswordsAsync(cluster, old, New, a, b);
+        await UpdateAsync(proxy);
+        await SetPasswordsAsync(cluster, New, old, a, b);
+        await UpdateAsync(proxy);
+        await SetPasswordsAsync(cluster, New, New, a, b);
+        await UpdateAsync(proxy);
+        await b.IsQuorumStandbyAsync();
+        await cluster.MustAsync("switchover", "--candidate", "b", "--force", "-c", a.File);
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, b);
+        await AssertIdleAsync(proxy, b);
+
+        await cluster.MustAsync("proxy", "remove", ProxyMachine.Address, "-c", b.File);
+        Assert.Equal(1, (await proxy.TryUpdateAsync()).ExitCode);
+        Assert.Equal("0", await b.SqlAsync("SELECT count(*) FROM pg_roles WHERE rolname ~ '^patroni_raft_proxy_'"));
+    });
+
+    private static async Task UpdateAsync(ProxyMachine proxy)
+    {
+        Printed printed = await proxy.TryUpdateAsync();
+        Assert.True(printed.ExitCode == 0 && printed.Output.Contains("Registered"), $"{printed}");
+        await proxy.LoadAsync();
+    }
+
+    /// <summary>Every registration gives the role's password a new salt.</summary>
+    private static async Task AssertIdleAsync(ProxyMachine proxy, SetupNode primary)
+    {
+        const string Hash = "SELECT rolpassword FROM pg_authid WHERE rolname ~ '^patroni_raft_proxy_'";
+        (string, string?) before = (FilesOf(proxy), await primary.SqlAsync(Hash));
+        await Wait.UntilAsync("an update without a wait or a change", async () => await proxy.TryUpdateAsync() is { ExitCode: 0, Output: "" });
+        Assert.Equal(before, (FilesOf(proxy), await primary.SqlAsync(Hash)));
+    }
+
+    private static string FilesOf(ProxyMachine proxy) => string.Concat(Directory.GetFiles(proxy.Directory).Order().Select(File.ReadAllText));
+
     /// <summary>Sets up one member and the proxy. Returns a join token.</summary>
     private static async Task<string> InitAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode node)
     {

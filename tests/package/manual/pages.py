@@ -249,6 +249,7 @@ def share_stock_units(walk):
         'haproxy': 'Environment="CONFIG=/etc/haproxy/haproxy.cfg -f /etc/haproxy/patroni-raft"',
         'pgbouncer': 'ExecStart=\nExecStart=pgbouncer /etc/pgbouncer/patroni-raft/pgbouncer.ini',
     }
+    walk.do('systemctl disable --now patroni-raft-proxy-update.timer', host='node3')
     for name, settings in drop_ins.items():
         walk.do(f'systemctl disable --now patroni-raft-{name} && cd /etc/systemd/system && mkdir -p {name}.service.d\n'
                 f"rm patroni-raft-{name}.service && echo '[Service]\n{settings}' >{name}.service.d/patroni-raft.conf\n"
@@ -280,6 +281,13 @@ def proxy(walk):
     walk.section('Update a proxy', host='node3')
     walk.do(f'[ "$(pgrep -x haproxy | xargs)" = "{workers}" ]', host='node3')
     walk.call(lambda running: running.cluster.sql('DELETE FROM orders WHERE false', '10.34.0.3', 6432))
+
+    # The timer restores the function and a file. It leaves a stopped service alone.
+    walk.do('systemctl stop patroni-raft-pgbouncer && rm /etc/haproxy/patroni-raft/main.lua', host='node3')
+    walk.do("psql -c 'DROP SCHEMA patroni_raft CASCADE'", host='node2', user='postgres')
+    walk.until("psql -c \"SELECT patroni_raft.pooler_login('')\"", host='node2', user='postgres')
+    walk.do('systemctl start patroni-raft-proxy-update && ls /etc/haproxy/patroni-raft/main.lua', host='node3')
+    walk.do('! systemctl is-active patroni-raft-pgbouncer', host='node3')
     walk.section('Restart after a package update', host='node3')
 
     share_stock_units(walk)

@@ -146,6 +146,16 @@ public sealed class ClientHoldTests
     }
 
     [Fact]
+    public void Proxies_update_themselves_after_the_switchover_even_if_a_pooler_is_lost()
+    {
+        Assert.NotNull(ClientRules.WhyProxyUpdatesWait(cluster.State, cluster.NowMs));
+        Hold();
+        Assert.NotNull(ClientRules.WhyProxyUpdatesWait(cluster.State, cluster.NowMs));
+        Promote();
+        Assert.Null(ClientRules.WhyProxyUpdatesWait(cluster.State, cluster.NowMs));
+    }
+
+    [Fact]
     public void Only_a_pooler_from_proxy_setup_is_resumed_during_the_promotion()
     {
         cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
