@@ -7,6 +7,7 @@ using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
@@ -118,6 +119,11 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         string[] problems = await Task.WhenAll(hosts.Select(async host =>
         {
             PgBouncerAnswer answer = await OfAsync(() => At(settings, host).PauseAsync(settings.DatabasesOf(host), settings.PauseTimeout, limit));
+            // A major upgrade or its rollback changes the version. A failure here is no reason to cancel either.
+            if (answer.Outcome == PgBouncerOutcome.Done && cluster.Current.State.HoldsPrimary
+                && await OfAsync(() => At(settings, host).ForgetServerAsync(settings.DatabasesOf(host), limit))
+                    is { Outcome: not PgBouncerOutcome.Done } failed)
+                LogStaleVersion(host.ToString(), failed.Text);
             return answer.Outcome switch
             {
                 PgBouncerOutcome.Done => "",
@@ -203,7 +209,8 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         { IsTimeout = true }, []);
     }
 
-    private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.UserOf(host), instance.Settings.Binary("psql"));
+    private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.UserOf(host), instance.Settings.Binary("psql"),
+        settings.Managed.TryGetValue(host, out Credentials? role) ? PoolerRoles.SecondNameOf(role.Username) : null);
 
     /// <summary>Whatever an order ends in is an answer: one that nobody hears of would be waited for for ever.</summary>
     private static async Task<PgBouncerAnswer> OfAsync(Func<Task<PgBouncerAnswer>> order)
@@ -233,6 +240,10 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The shutdown continues, and some clients may get an error: {Reason}")]
     private partial void LogIncompletePause(string reason);
+
+    [LoggerMessage(Level = LogLevel.Warning,
+        Message = "The pooler {Pooler} may announce the former PostgreSQL version ({Reason}). Run RECONNECT in its console afterwards")]
+    private partial void LogStaleVersion(string pooler, string reason);
 
     [LoggerMessage(Level = LogLevel.Error,
         Message =

@@ -16,7 +16,14 @@ public enum ProxyStep
 /// <summary>The request of <c>proxy setup</c> and <c>proxy remove</c>. See <see cref="ProxyHost"/> for most values.</summary>
 public sealed record ProxyRequest(
     ProxyStep Step, string Address, int Port = 0, int StatusPort = 0, int PoolerPort = 0, string? Endpoint = null,
-    bool InAllDatabases = false);
+    bool InAllDatabases = false)
+{
+    /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each password that the proxy has stored.</summary>
+    public IReadOnlyList<string>? Fingerprints { get; init; }
+
+    /// <summary>Whether the request is from <c>proxy update</c>. Only the leader answers it, and not during an operation.</summary>
+    public bool IsUnattended { get; init; }
+}
 
 /// <summary>The answer to a <see cref="ProxyRequest"/>.</summary>
 /// <param name="Host">The proxy as the cluster records it.</param>
@@ -29,7 +36,27 @@ public sealed record ProxyRequest(
 /// <param name="Secrets">Only after the registration.</param>
 public sealed record ProxyReply(
     ProxyHost Host, IReadOnlyList<ProxyMember> Members, string Roots, bool RequiresTls, bool HasOwnCertificate,
-    bool IsStandbyCluster, string Database, ProxyLogin? Secrets = null);
+    bool IsStandbyCluster, string Database, ProxyLogin? Secrets = null)
+{
+    /// <summary>The registered proxies before this request. Null from an agent of version 0.5.0.</summary>
+    public IReadOnlyList<ProxyHost>? Registered { get; init; }
+
+    /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each of the member's Raft passwords. Null from version 0.5.0.</summary>
+    public IReadOnlyList<string>? Fingerprints { get; init; }
+
+    /// <summary>Only for a proxy with PgBouncer, and only if the member's PostgreSQL answers.</summary>
+    public PooledServer? Server { get; init; }
+}
+
+/// <summary>The PostgreSQL server behind a PgBouncer.</summary>
+/// <param name="Major">Its major version.</param>
+/// <param name="Connections">The connections that are not reserved for superusers.</param>
+/// <param name="Roles">The roles that can log in through PgBouncer.</param>
+/// <param name="Databases">The databases that accept connections.</param>
+/// <param name="DatabasesDigest">Changes when a database is created, also under a former name.</param>
+/// <param name="HasLogin">Whether the proxy's role has its password, and can call the function.</param>
+public sealed record PooledServer(
+    int Major, int Connections, int Roles, IReadOnlyList<string> Databases, string DatabasesDigest, bool HasLogin);
 
 /// <summary>A member, the address of its PostgreSQL, and its REST API.</summary>
 public sealed record ProxyMember(string Name, string Host, int Port, string ApiUrl);
@@ -38,4 +65,5 @@ public sealed record ProxyMember(string Name, string Host, int Port, string ApiU
 /// <param name="Password">For its role, for PgBouncer's console, and in place of a token when the command is repeated.</param>
 /// <param name="Fingerprint">Of the group's key that belongs to the password.</param>
 /// <param name="Certificate">PgBouncer's certificate and key.</param>
-public sealed record ProxyLogin(string Password, string Fingerprint, string? Certificate = null);
+/// <param name="Second">The secrets for <c>raft.second_password</c>. Either password can be the one that remains.</param>
+public sealed record ProxyLogin(string Password, string Fingerprint, string? Certificate = null, ProxyLogin? Second = null);

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Text.RegularExpressions;
-using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Values;
 
@@ -9,6 +8,11 @@ namespace Patroni.Raft.Cli.Proxies;
 /// <summary>Renders the configuration of HAProxy for one cluster. All names begin with the cluster's, so clusters can share a host.</summary>
 internal sealed partial class HaproxyFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster)
 {
+    private const int StatusConnections = 100, ConnectionsPerMember = 8;
+
+    /// <summary>The bytes that follow the length in PostgreSQL's CancelRequest.</summary>
+    private const string CancelCode = "04d2162e";
+
     private readonly string prefix = NameOf(scope);
 
     public string ConfigurationFile => Path.Combine(directory, $"{prefix}.cfg");
@@ -19,6 +23,12 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 
     private string CheckSocket => $"abns@patroni-raft-{plan.Port}";
 
+    private int Reserve => StatusConnections + (ConnectionsPerMember * cluster.Members.Count);
+
+    private string RejectWhenFull => $"tcp-request content reject if {{ lua.{prefix}-is-full -m bool }}";
+
+    private string Fallback => plan.FallsBack ? $"\n    use_backend {prefix}-primary if {{ nbsrv({prefix}-replicas) eq 0 }}" : "";
+
     /// <summary>A name that is safe in a configuration and as a file name.</summary>
     public static string NameOf(string text) => Unsafe().IsMatch(text) ? $"{Unsafe().Replace(text, "_")}-{StableHash.Of(text):x8}" : text;
 
@@ -26,40 +36,13 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
     public GeneratedFile[] Render() =>
     [
         new(RootsFile, cluster.Roots + plan.OwnRoots),
-        new(ScriptFile, Script(), "--"),
+        new(ScriptFile, new HaproxyScript(prefix, CheckSocket, Reserve, plan.FallsBack).Render(), "--"),
         new(ConfigurationFile, string.Join("\n\n", Clients(), Status(), Checks(), ForEach(Agent, "\n\n")) + "\n"),
     ];
 
     private static string Bind(int port) => Socket.OSSupportsIPv6 ? $"bind :::{port} v4v6" : $"bind :{port}";
 
-    private static string Server(string name, string host, int port) => TlsSettings.IsName(host)
-        ? $"server {name} {host}:{port}"
-        : throw new CliException($"The member {name} has an invalid host name. Correct its connect_address.");
-
-    private string Script() => $$"""
-        local function has_primary(fetches)
-            return fetches:nbsrv("{{prefix}}-is-primary") == 1
-        end
-
-        -- Sends a line when there is a primary, or after 30 s.
-        core.register_service("{{prefix}}-signal-primary", "tcp", function(applet)
-            local deadline = core.now().sec + 30
-            while not has_primary(applet.f) and core.now().sec < deadline do
-                core.msleep(10)
-            end
-            applet:send("\n")
-        end)
-
-        -- Holds a new connection. The action does not sleep itself, because a busy HAProxy 2.6 can lose an action's timer.
-        core.register_action("{{prefix}}-await-primary", { "tcp-req" }, function(txn)
-            if has_primary(txn.f) then return end
-            local socket = core.tcp()
-            socket:settimeout(32)
-            if socket:connect("{{CheckSocket}}-signal") then socket:receive() end
-            socket:close()
-        end)
-
-        """;
+    private static string Server(string name, string host, int port) => $"server {name} {host}:{port}";
 
     private string Clients() => $$"""
         global
@@ -76,6 +59,8 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             timeout client-fin 30s
             option tcpka
             clitcpka-idle 60s
+            clitcpka-intvl 10s
+            clitcpka-cnt 6
             srvtcpka-idle 5s
             srvtcpka-intvl 5s
             srvtcpka-cnt 4
@@ -85,6 +70,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             {{Bind(plan.Port)}}
             maxconn 10000
             tcp-request inspect-delay 35s
+            {{RejectWhenFull}}
             tcp-request content lua.{{prefix}}-await-primary
             # Only use-server routes connections. The state of a server decides when its sessions are closed.
             option persist
@@ -96,14 +82,24 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             bind {{CheckSocket}}-signal
             tcp-request content use-service lua.{{prefix}}-signal-primary
 
+        frontend {{prefix}}-kept
+            bind {{CheckSocket}}-kept
+            tcp-request content use-service lua.{{prefix}}-list-kept
+
         listen {{prefix}}-replicas
             {{Bind(plan.ReplicaPort)}}
             maxconn 10000
+            tcp-request inspect-delay 5s
+            {{RejectWhenFull}}
+            tcp-request content use-service lua.{{prefix}}-cancel if { req.payload(4,4) -m bin {{CancelCode}} }{{Fallback}}
             balance leastconn
             retries 2
             option redispatch 1
+            # HAProxy requires the setting of the tracked backend here too.
+            option httpchk
+            http-check disable-on-404
             default-server on-marked-down shutdown-sessions
-            {{ForEach((name, member) => $"{Server(name, member.Host, member.Port)} track {prefix}-is-replica/{name}")}}
+            {{ForEach((name, member) => $"{Server(name, member.Host, member.Port)} track {prefix}-takes-readers/{name}")}}
         """;
 
     private string Status()
@@ -116,7 +112,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             frontend {{prefix}}-status
                 mode http
                 {{Bind(plan.StatusPort)}}
-                maxconn 100
+                maxconn {{StatusConnections}}
                 timeout client 5s
                 timeout http-request 5s
                 acl has_member nbsrv({{prefix}}-is-primary) gt 0
@@ -146,6 +142,12 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
         # A replica is taken out after 5 s, which is longer than a restart of its agent.
         {{Check("is-replica", "inter 1s fall 6")}}
 
+        {{Check("is-current", "inter 1s fall 6")}}
+
+        # The answer 404 is for a replica that lags. It gets no new sessions, and keeps the open ones.
+        {{Check("takes-readers", "inter 100ms fall 1")}}
+            http-check disable-on-404
+
         # All checks pass through this frontend, which keeps the connections to the agents open.
         frontend {{prefix}}-checks
             mode http
@@ -154,8 +156,14 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             {{ForEach((name, _) => $"http-request return status 200 if {{ path /not-replaced/{name} }} {IsPrimary(name)}")}}
             http-request return status 503 if { path_beg /not-replaced/ } { nbsrv({{prefix}}-is-primary) gt 0 }
             http-request return status 200 if { path_beg /not-replaced/ }
-            {{ForEach((name, _) => $"use_backend {prefix}-agent-{name} if METH_OPTIONS {{ path /is-primary/{name} /is-replica/{name} }}")}}
+            {{ForEach((name, _) => ReaderAnswer(200, "is-current", name))}}
+            {{ForEach((name, _) => ReaderAnswer(404, "is-replica", name))}}
+            http-request return status 503 if { path_beg /takes-readers/ }
+            {{ForEach((name, _) => $"use_backend {prefix}-agent-{name} if METH_OPTIONS {{ path /is-primary/{name} /is-replica/{name} /is-current/{name} }}")}}
         """;
+
+    private string ReaderAnswer(int status, string question, string name) =>
+        $"http-request return status {status} if {{ path /takes-readers/{name} }} {{ srv_is_up({prefix}-{question}/{name}) }}";
 
     private string Check(string question, string timing) => $"""
         backend {prefix}-{question}
@@ -177,7 +185,8 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
                 mode http
                 timeout server 3s
                 http-reuse always
-                http-request set-uri /replica?lag=16MB if { path_beg /is-replica/ }
+                http-request set-uri /replica if { path_beg /is-replica/ }
+                http-request set-uri /replica?lag=16MB if { path_beg /is-current/ }
                 http-request set-uri /primary?wait_while=200 if { path_beg /is-primary/ } {{IsPrimary(name)}}
                 http-request set-uri /primary?wait_while=503 if { path_beg /is-primary/ }
                 {{Server(name, api.IdnHost, api.Port)}}{{tls}}

@@ -11,18 +11,20 @@ using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Cli.Proxies;
 
-/// <summary><c>proxy setup</c> and <c>proxy remove</c>.</summary>
+/// <summary><c>proxy setup</c>, <c>proxy update</c> and <c>proxy remove</c>.</summary>
 internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
 {
-    private const int DefaultPoolerPort = 6432;
-
     private readonly Argument<string?> token = new("TOKEN")
     {
         Description = "A token from 'token', or - to read it from standard input. Not needed on a member, or to repeat the command",
         Arity = ArgumentArity.ZeroOrOne,
     };
     private readonly Option<bool> pooler = new("--pgbouncer") { Description = "Also set up PgBouncer, which hides switchovers from clients" };
+    private readonly Option<bool> ownUnits = new("--own-units")
+    { Description = "Move a proxy from version 0.5.0 to its own systemd units. This interrupts its clients" };
     private readonly Option<bool> print = new("--print") { Description = "Only print the files, and change nothing" };
+    private readonly Option<string?> fallback = new Option<string?>("--replica-fallback")
+    { Description = "Where the port for the replicas leads while no replica is current (default: none)" }.OneOf(["primary", "none"]);
     private readonly Option<string?>
         address = SetupOptions.Text("--address", "HOST", "Address under which the members reach this machine"),
         endpoint = SetupOptions.Text("--endpoint", "NAME", "Name that clients use (default: the cluster's endpoint, or the address)"),
@@ -33,18 +35,22 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         port = Values.Integer("--port", "Port for the primary (default: 5000)"),
         replicaPort = Values.Integer("--replica-port", "Port for the replicas (default: 5001)"),
         statusPort = Values.Integer("--status-port", "Port for health checks of the proxy (default: 7000)"),
-        poolerPort = Values.Integer("--pgbouncer-port", $"Port of PgBouncer (default: {DefaultPoolerPort}). Implies --pgbouncer");
+        poolerPort = Values.Integer("--pgbouncer-port", $"Port of PgBouncer (default: {ProxyPlan.DefaultPoolerPort}). Implies --pgbouncer");
 
     public Command Create()
     {
         var setup = new Command("setup", "Set up or update HAProxy, and optionally PgBouncer, on this machine")
-            { token, pooler, endpoint, address, port, replicaPort, statusPort, poolerPort, roots, directory, scope, print };
+            { token, pooler, endpoint, address, port, replicaPort, fallback, statusPort, poolerPort, roots, directory, scope, ownUnits, print };
         setup.SetAction(SetUpAsync);
+
+        var update = new Command("update", "Update the proxies on this machine if their clusters have changed. A timer runs this")
+            { directory };
+        update.SetAction(UpdateAsync);
 
         var removed = new Argument<string>("ADDRESS") { Description = "The address of the proxy" };
         var remove = new Command("remove", "Remove a proxy from the cluster. Run this on a member") { removed };
         remove.SetAction((parsed, stop) => RemoveAsync(parsed, NameOf(parsed.GetValue(removed), "ADDRESS")!, stop));
-        return new("proxy", "Give applications one address, with HAProxy and PgBouncer") { setup, remove };
+        return new("proxy", "Give applications one address, with HAProxy and PgBouncer") { setup, update, remove };
     }
 
     private static string? NameOf(string? text, string option) => text is null || TlsSettings.IsName(text)
@@ -69,14 +75,12 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
 
     private async Task SetUpAsync(ParseResult parsed, CancellationToken cancellation)
     {
-        string? target = SetupOptions.FullPath(parsed.GetValue(directory)), name = NameOf(parsed.GetValue(endpoint), "--endpoint");
-        if (target?.Any(static letter => letter == '\'' || char.IsControl(letter)) == true)
-            throw new CliException("--directory must not contain a quote or a control character.", 2);
-        if (target is null && !parsed.GetValue(print) && !(Environment.IsPrivilegedProcess && AgentService.HasSystemd))
-            throw new CliException("The services need root and systemd. Use sudo, or write only the files with --directory DIR.");
+        string? target = TargetOf(parsed), name = NameOf(parsed.GetValue(endpoint), "--endpoint");
+        if (target is not null) SetupOptions.Refuse(parsed, "with --directory", ownUnits);
+        using IDisposable? exclusive = parsed.GetValue(print) ? null : await LockAsync(target, cancellation);
 
         ProxyClient cluster = Connect(parsed, target);
-        ProxyPlan plan = Choose(parsed, ProxyPlan.Load(ProxySetup.PlanFileOf(cluster.Scope, target)) ?? new());
+        ProxyPlan plan = Choose(parsed, ProxyPlan.Load(ProxyFiles.PlanFileOf(cluster.Scope, target)) ?? new());
         if (plan.Address.Length == 0)
         {
             string own = await AddressChoice.TowardsAsync(cluster.FirstNode, cancellation);
@@ -84,8 +88,48 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             ProxyReply described = await cluster.SendAsync(new(ProxyStep.Describe, own), cancellation);
             plan = plan with { Address = await AddressChoice.TowardsAsync(new(described.Members[0].ApiUrl), cancellation) };
         }
-        await new ProxySetup(cluster, plan, target, terminal).RunAsync(name, parsed.GetValue(print), cancellation);
+        if (plan.PoolerPort != 0) plan = plan with { PoolerVersion = await ProxyFiles.ReadPoolerVersionAsync(cancellation) };
+        ProxyFiles files = await ProxyFiles.FindAsync(cluster.Scope, plan, target, parsed.GetValue(ownUnits), cancellation);
+        await new ProxySetup(cluster, files, terminal).RunAsync(name, parsed.GetValue(print), cancellation);
     }
+
+    /// <summary>A failure of one cluster does not keep the others from their updates. A wait is no failure.</summary>
+    private async Task<int> UpdateAsync(ParseResult parsed, CancellationToken cancellation)
+    {
+        string? target = TargetOf(parsed);
+        using IDisposable? exclusive = await LockAsync(target, cancellation);
+        string[] paths = ProxyPlan.FilesIn(target);
+        if (paths.Length == 0) throw new CliException("This machine has no proxy. Run 'patroni-raft proxy setup' first.");
+
+        int status = 0;
+        foreach (string path in paths)
+        {
+            try
+            {
+                if (ProxyPlan.Load(path) is not { Tokens: not null } plan || plan.ParseTokens() is not [var first, ..] tokens)
+                    throw new CliException("The file is damaged, or from version 0.5.0. Run 'patroni-raft proxy setup' for this cluster once.");
+                ProxyFiles files = await ProxyFiles.FindAsync(first.Scope, plan, target, wantsOwnUnits: false, cancellation);
+                var cluster = new ProxyClient(tokens, [.. client.Addresses(parsed), .. plan.Members ?? []], terminal);
+                if (await new ProxyUpdate(cluster, files, terminal).RunAsync(cancellation) is { } reason)
+                    terminal.Output.WriteLine($"The proxy for {first.Scope} was not checked. {reason}");
+            }
+            catch (Exception error) when (error is CliException or IOException or UnauthorizedAccessException)
+            {
+                terminal.Error.WriteLine($"Error: The proxy of {path} was not updated. {ErrorText.Of(error)}");
+                status = 1;
+            }
+        }
+        return status;
+    }
+
+    private string? TargetOf(ParseResult parsed) => SetupOptions.FullPath(parsed.GetValue(directory)) is var target
+        && target?.Any(static letter => letter == '\'' || char.IsControl(letter)) == true
+        ? throw new CliException("--directory must not contain a quote or a control character.", 2)
+        : target;
+
+    private async Task<IDisposable?> LockAsync(string? target, CancellationToken cancellation) => target is not null ? null
+        : Environment.IsPrivilegedProcess && AgentService.HasSystemd ? await ProxyTimer.LockAsync(terminal, cancellation)
+        : throw new CliException("The services need root and systemd. Use sudo, or write only the files with --directory DIR.");
 
     private ProxyPlan Choose(ParseResult parsed, ProxyPlan stored)
     {
@@ -98,7 +142,8 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             Port = Port(port) ?? stored.Port,
             ReplicaPort = Port(replicaPort) ?? stored.ReplicaPort,
             StatusPort = Port(statusPort) ?? stored.StatusPort,
-            PoolerPort = Port(poolerPort) ?? (stored.PoolerPort == 0 && parsed.GetValue(pooler) ? DefaultPoolerPort : stored.PoolerPort),
+            PoolerPort = Port(poolerPort) ?? (stored.PoolerPort == 0 && parsed.GetValue(pooler) ? ProxyPlan.DefaultPoolerPort : stored.PoolerPort),
+            FallsBack = parsed.GetValue(fallback) is { } choice ? choice == "primary" : stored.FallsBack,
             OwnRoots = parsed.GetValue(roots) is { } file ? ReadRoots(file) : stored.OwnRoots,
         };
         int[] ports = [plan.Port, plan.ReplicaPort, plan.StatusPort, plan.PoolerPort];
@@ -112,15 +157,15 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         if (parsed.GetValue(token) is { } text)
         {
             SetupOptions.Refuse(parsed, "with a token", scope);
-            return new(ClusterJoin.ParseToken(text, terminal), client.Addresses(parsed), terminal);
+            return new([ClusterJoin.ParseToken(text, terminal)], client.Addresses(parsed), terminal);
         }
 
         string? wanted = parsed.GetValue(scope);
         string[] files = client.ConfigFile(parsed) is not null ? []
             : wanted is null ? ProxyPlan.FilesIn(target)
-            : [ProxySetup.PlanFileOf(wanted, target)];
+            : [ProxyFiles.PlanFileOf(wanted, target)];
         if (files.Length > 1) throw new CliException("This machine is a proxy for several clusters. Choose one with --cluster.", 2);
-        if (files is [var file] && ProxyPlan.Load(file) is { } stored && JoinToken.Parse(stored.Token) is { } own)
+        if (files is [var file] && ProxyPlan.Load(file) is { Token.Length: > 0 } stored && stored.ParseTokens() is [_, ..] own)
             return new(own, [.. client.Addresses(parsed), .. stored.Members ?? []], terminal);
 
         return OfMember(parsed) is { } member && (wanted ?? member.Scope) == member.Scope ? member

@@ -34,6 +34,11 @@ internal static class SecretsVerb
             ];
             foreach (string problem in problems) terminal.Error.WriteLine(problem);
             if (problems.Length == 0) terminal.Output.WriteLine("All members have loaded the same passwords.");
+            foreach (string proxy in comparison.LackingProxies)
+            {
+                terminal.Error.WriteLine($"Warning: The proxy at {proxy} lacks the second Raft password. "
+                    + "Before you remove a password, wait for its automatic update, or run 'patroni-raft proxy setup' on that host.");
+            }
             return problems.Length == 0 ? 0 : 1;
         });
     }

@@ -21,12 +21,14 @@ public sealed class ProxySetupTests
         await TlsClients.SaveRootsAsync(cluster, a);
         await SetUpFirstAsync(cluster, proxy, a);
         await CheckLoginsAsync(proxy, a);
+        await CheckPoolsAsync(proxy, a);
+        await CheckDumpAsync(cluster, proxy, a);
 
         await cluster.MustAsync(["join", join, .. b.Options]);
         await Wait.UntilAsync("the report of the missing member", async () => (await a.GetAsync("/cluster")).Body.Contains("addresses of b"));
         await proxy.SetUpAsync();
         await Wait.UntilAsync("the end of the report", async () => !(await a.GetAsync("/cluster")).Body.Contains("proxy.outdated"));
-        await AwaitAnswerAsync(proxy, proxy.ReplicaPort, b);
+        await proxy.AwaitAnswerAsync(proxy.ReplicaPort, b);
         await b.IsQuorumStandbyAsync();
 
         string application = (await cluster.MustAsync("dsn", "--driver", "npgsql", "-c", a.File)).Output.Trim();
@@ -41,16 +43,18 @@ public sealed class ProxySetupTests
             await writer.StopAsync();
             Assert.Empty(writer.Failures);
         }
-        await AwaitAnswerAsync(proxy, proxy.Port, b);
+        await proxy.AwaitAnswerAsync(proxy.Port, b);
         await a.IsQuorumStandbyAsync();
 
+        await Wait.UntilAsync("PgBouncer to release its idle connections",
+            async () => await b.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") == "0");
         await cluster.MustAsync("tls", "rotate-ca", "-c", b.File);
         await cluster.RefusedAsync("lacks the new CA", "tls", "rotate-ca", "--finish", "-c", b.File);
         await proxy.SetUpAsync();
         await cluster.MustAsync("tls", "rotate-ca", "--finish", "-c", b.File);
         await proxy.SetUpAsync();
         await TlsClients.SaveRootsAsync(cluster, b);
-        await AwaitAnswerAsync(proxy, proxy.PoolerPort, b);
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, b);
 
         await proxy.SignalPoolerAsync("STOP");
         await Wait.UntilAsync("/ready to fail with a hung PgBouncer", async () =>
@@ -83,12 +87,34 @@ public sealed class ProxySetupTests
         File.Delete(own);
 
         await proxy.SetUpAsync([token, .. proxy.Options]);
-        string stored = string.Concat(Directory.GetFiles(proxy.Directory).Select(File.ReadAllText));
+        string stored = string.Concat(Directory.GetFiles(proxy.Directory).Order().Select(File.ReadAllText));
         Assert.DoesNotContain(member.Configuration.Raft.Password!, stored);
         Assert.DoesNotContain(member.Configuration.Postgresql!.Superuser.Password!, stored);
+        await proxy.SetUpAsync();
+        Assert.Equal(stored, string.Concat(Directory.GetFiles(proxy.Directory).Order().Select(File.ReadAllText)));
         Assert.Contains("need a token", (await proxy.TryAsync("--endpoint", "other.example")).Error);
         string password = (string)JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["token"]!;
         foreach (string secret in new[] { token, password }) await cluster.RefusedAsync("token", ["join", secret, .. cluster["c"].Options]);
+    }
+
+    /// <summary>pg_dump empties the search_path of its session.</summary>
+    private static async Task CheckDumpAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode member)
+    {
+        string unpooled = (await cluster.MustAsync("dsn", "--driver", "libpq", "--unpooled", "-c", member.File)).Output.Trim();
+        Assert.Contains($"Dumps and migrations: {unpooled}\n", (await proxy.TryAsync()).Output);
+        string dump = await Shell.MustAsync($"{Product.PostgresBinaries}/pg_dump", "--exclude-schema=patroni_raft",
+            $"{unpooled} sslrootcert={cluster.Root}/ca.crt dbname=app user=app password=app");
+        Assert.Contains("CREATE TABLE public.written", dump);
+        Assert.Equal("0\n", (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT count(*) FROM written")).Output);
+    }
+
+    private static async Task CheckPoolsAsync(ProxyMachine proxy, SetupNode primary)
+    {
+        Assert.DoesNotContain("max_connections", (await proxy.TryAsync()).Error);
+        int limit = int.Parse((await primary.SqlAsync("SHOW max_connections"))!);
+        await File.AppendAllTextAsync($"{proxy.Directory}/local.ini", $"default_pool_size = {limit}\n");
+        Printed warned = await proxy.TryAsync();
+        Assert.True(warned.ExitCode == 0 && warned.Error.Contains("max_connections"), $"{warned}");
     }
 
     /// <summary>The role and the database are newer than the proxy.</summary>
@@ -96,9 +122,14 @@ public sealed class ProxySetupTests
     {
         await primary.SqlAsync("CREATE USER app PASSWORD 'app'");
         await primary.SqlAsync("CREATE DATABASE app OWNER app");
-        await AwaitAnswerAsync(proxy, proxy.Port, primary);
-        await AwaitAnswerAsync(proxy, proxy.PoolerPort, primary);
+        await proxy.AwaitAnswerAsync(proxy.Port, primary);
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, primary);
         Assert.Equal("", (await proxy.PsqlAsync(proxy.PoolerPort, "CREATE TABLE written (id bigint PRIMARY KEY)")).Error);
+
+        Assert.Equal("120\n", (await proxy.PsqlAsync(proxy.Port, """
+            SELECT current_setting('tcp_keepalives_idle')::int
+                + current_setting('tcp_keepalives_interval')::int * current_setting('tcp_keepalives_count')::int
+            """)).Output);
 
         string superuser = $"user=postgres password={primary.Configuration.Postgresql!.Superuser.Password}";
         foreach (string login in new[] { "user=app password=wrong", "user=app password=app sslmode=disable", superuser })
@@ -106,7 +137,4 @@ public sealed class ProxySetupTests
         Printed lookup = await proxy.PsqlAsync(proxy.Port, "SELECT patroni_raft.pooler_login('app')", "user=app password=app dbname=postgres");
         Assert.Contains("permission denied", lookup.Error);
     }
-
-    private static Task AwaitAnswerAsync(ProxyMachine proxy, int port, SetupNode node) =>
-        Wait.UntilAsync($"{node.Name} behind port {port}", async () => (await proxy.PsqlAsync(port, "SHOW port")).Output == $"{node.Port}\n");
 }

@@ -1,0 +1,61 @@
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+
+namespace Patroni.Raft.Cli.Proxies;
+
+/// <summary>What <c>proxy setup</c> prints at its end.</summary>
+internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
+{
+    private readonly ProxyPlan plan = files.Plan;
+
+    public void Print(Terminal terminal)
+    {
+        foreach (string line in Lines()) terminal.Output.WriteLine(line);
+        foreach (string warning in Warnings()) terminal.Error.WriteLine($"Warning: {warning}");
+    }
+
+    private IEnumerable<string> Lines()
+    {
+        yield return $"The proxy at {plan.Address} has the members {string.Join(", ", cluster.Members.Select(static one => one.Name))}.";
+        yield return $"  HAProxy: port {plan.Port} for the primary, port {plan.ReplicaPort} for the replicas, /ready on port {plan.StatusPort}";
+        if (plan.PoolerPort != 0) yield return $"  PgBouncer: port {plan.PoolerPort}. Its clients wait during a switchover";
+        yield return $"  Clients: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate).Libpq()}";
+        if (plan.PoolerPort != 0)
+            yield return $"  Dumps and migrations: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate, pooled: false).Libpq()}";
+        if (ProxyTimer.FilesFor(files).Length > 0) yield return $"  Updates: automatic, by {ProxyTimer.Unit}.timer";
+        else if (files.Services.Any(static service => service.IsShared))
+        {
+            yield return "This proxy runs under the units of the distribution. 'patroni-raft proxy setup --own-units' gives it "
+                + "its own units and automatic updates, and interrupts its clients once.";
+        }
+        else if (files.Directory is null)
+        {
+            yield return "For automatic updates, install patroni-raft in /usr/local/bin, and repeat this command.";
+        }
+        if (files.Directory is null) yield break;
+
+        yield return $"Start or reload 'haproxy -W -f {files.Haproxy(cluster).ConfigurationFile}'.";
+        if (files.Pooler(cluster) is { } pooler) yield return $"Start or reload 'pgbouncer {pooler.ConfigurationFile}'.";
+    }
+
+    private IEnumerable<string> Warnings()
+    {
+        if (files.Pooler(cluster) is not { } pooler) yield break;
+        if (cluster.Roots.Length == 0) yield return "PgBouncer offers no TLS. Run 'patroni-raft tls enable', and repeat this command.";
+        if (!plan.HasModernPooler())
+        {
+            yield return $"PgBouncer {plan.PoolerVersion} does not support prepared statements, which psycopg 3 and asyncpg use by default. "
+                + $"Install version 1.21 or later, turn them off in the driver, or use port {plan.Port}.";
+        }
+        if (cluster.Server is not { } server) yield break;
+
+        int proxies = 1 + (cluster.Registered?.Count(proxy => proxy.PoolerPort != 0 && proxy.Address != plan.Address) ?? 0);
+        int roles = Math.Max(1, server.Roles);
+        long needed = (long)proxies * roles * pooler.PoolSize;
+        if (needed > server.Connections)
+        {
+            yield return $"The pools can open {needed} connections to one database (proxies: {proxies}, roles: {roles}, pool size: {pooler.PoolSize}), "
+                + $"but max_connections leaves {server.Connections}. Raise that, or lower default_pool_size in {pooler.LocalFile} on every proxy.";
+        }
+    }
+}

@@ -1,0 +1,126 @@
+using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Backups;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>A proxy through the later changes of its cluster.</summary>
+public sealed class ProxyUpkeepTests
+{
+    [Fact]
+    public Task Switchover_works_after_a_change_of_the_Raft_password() => SetupCluster.RunAsync(async cluster =>
+    {
+        const string New = "the new password of the Raft group";
+        (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+        using var proxy = new ProxyMachine(cluster);
+        await cluster.MustAsync(["join", await InitAsync(cluster, proxy, a), .. b.Options]);
+        await proxy.SetUpAsync();
+        await b.IsQuorumStandbyAsync();
+
+        await SetPasswordsAsync(cluster, a.Configuration.Raft.Password!, New, a, b);
+        Assert.Contains(ProxyMachine.Address, (await cluster.MustAsync("secrets", "-c", a.File)).Error);
+        await proxy.SetUpAsync();
+        Assert.Equal("", (await cluster.MustAsync("secrets", "-c", a.File)).Error);
+        await SetPasswordsAsync(cluster, New, New, a, b);
+
+        await cluster.MustAsync("switchover", "--candidate", "b", "--force", "-c", a.File);
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, b);
+        Assert.Contains("clients_held", (await b.GetAsync("/events")).Body);
+
+        // The proxy needs no token, and then drops the old password.
+        await proxy.SetUpAsync();
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, b);
+        Assert.Single(JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["tokens"]!.AsArray());
+    });
+
+    [Fact]
+    public Task Update_changes_only_what_is_outdated_and_keeps_the_files_after_a_failure() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+        using var proxy = new ProxyMachine(cluster);
+        string join = await InitAsync(cluster, proxy, a);
+        await AssertIdleAsync(proxy, a);
+
+        await a.SqlAsync("DROP SCHEMA patroni_raft CASCADE");
+        await UpdateAsync(proxy);
+        await a.SqlAsync("CREATE DATABASE bare TEMPLATE template0");
+        // Only a PgBouncer before 1.21 needs the function there.
+        Assert.Equal(0, (await proxy.TryUpdateAsync()).ExitCode);
+        foreach (string database in new[] { "postgres", "bare" })
+            Assert.Equal("1\n", (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT 1", $"user=app password=app dbname={database}")).Output);
+
+        // The cluster refuses a registration while this schema has another owner.
+        await a.SqlAsync("ALTER SCHEMA patroni_raft OWNER TO app");
+        await cluster.MustAsync(["join", join, .. b.Options]);
+        string before = FilesOf(proxy);
+        Printed failed = await proxy.TryUpdateAsync();
+        Assert.True(failed.ExitCode == 1 && failed.Output.Contains("main.cfg"), $"{failed}");
+        Assert.Equal(before, FilesOf(proxy));
+        await a.SqlAsync("ALTER SCHEMA patroni_raft OWNER TO postgres");
+        await UpdateAsync(proxy);
+        await proxy.AwaitAnswerAsync(proxy.ReplicaPort, b);
+
+        await cluster.MustAsync("tls", "rotate-ca", "-c", a.File);
+        await UpdateAsync(proxy);
+        await cluster.MustAsync("tls", "rotate-ca", "--finish", "-c", a.File);
+        await UpdateAsync(proxy);
+        await TlsClients.SaveRootsAsync(cluster, a);
+
+        const string New = "the new password of the Raft group";
+        string old = a.Configuration.Raft.Password!;
+        await SetPasswordsAsync(cluster, old, New, a, b);
+        await UpdateAsync(proxy);
+        await SetPasswordsAsync(cluster, New, old, a, b);
+        await UpdateAsync(proxy);
+        await SetPasswordsAsync(cluster, New, New, a, b);
+        await UpdateAsync(proxy);
+        await b.IsQuorumStandbyAsync();
+        await cluster.MustAsync("switchover", "--candidate", "b", "--force", "-c", a.File);
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, b);
+        await AssertIdleAsync(proxy, b);
+
+        await cluster.MustAsync("proxy", "remove", ProxyMachine.Address, "-c", b.File);
+        Assert.Equal(1, (await proxy.TryUpdateAsync()).ExitCode);
+        Assert.Equal("0", await b.SqlAsync("SELECT count(*) FROM pg_roles WHERE rolname ~ '^patroni_raft_proxy_'"));
+    });
+
+    private static async Task UpdateAsync(ProxyMachine proxy)
+    {
+        Printed printed = await proxy.TryUpdateAsync();
+        Assert.True(printed.ExitCode == 0 && printed.Output.Contains("Registered"), $"{printed}");
+        await proxy.LoadAsync();
+    }
+
+    /// <summary>Every registration gives the role's password a new salt.</summary>
+    private static async Task AssertIdleAsync(ProxyMachine proxy, SetupNode primary)
+    {
+        const string Hash = "SELECT rolpassword FROM pg_authid WHERE rolname ~ '^patroni_raft_proxy_'";
+        (string, string?) before = (FilesOf(proxy), await primary.SqlAsync(Hash));
+        await Wait.UntilAsync("an update without a wait or a change", async () => await proxy.TryUpdateAsync() is { ExitCode: 0, Output: "" });
+        Assert.Equal(before, (FilesOf(proxy), await primary.SqlAsync(Hash)));
+    }
+
+    private static string FilesOf(ProxyMachine proxy) => string.Concat(Directory.GetFiles(proxy.Directory).Order().Select(File.ReadAllText));
+
+    /// <summary>Sets up one member and the proxy. Returns a join token.</summary>
+    private static async Task<string> InitAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode node)
+    {
+        string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. node.Options]));
+        await cluster.SetAsync(node, "ttl=60");
+        await node.SqlAsync("CREATE USER app PASSWORD 'app'");
+        await node.SqlAsync("CREATE DATABASE app OWNER app");
+        await TlsClients.SaveRootsAsync(cluster, node);
+        await proxy.SetUpAsync([await cluster.TokenAsync(node), .. proxy.Options]);
+        return token;
+    }
+
+    /// <summary>A second password that equals the first counts as absent.</summary>
+    private static async Task SetPasswordsAsync(SetupCluster cluster, string first, string second, params SetupNode[] nodes)
+    {
+        foreach (SetupNode node in nodes)
+        {
+            node.Edit($$$"""{"raft": {"password": "{{{first}}}", "second_password": "{{{second}}}"}}""");
+            await cluster.MustAsync("reload", "main", node.Name, "--force", "-c", node.File);
+        }
+    }
+}
