@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -87,7 +88,7 @@ public static class BackupRules
     public static bool CanCloneFromBackup(ClusterState state) => state is { Backups: { FullDue: null } backups, IsStandbyCluster: false }
         && !DamageRules.IsNewestDamaged(backups)
         && BackupHealth.Reported(state).All(static problem =>
-            problem.Code is not (ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum or ProblemCodes.BackupIncomplete));
+            ConditionCatalog.Of(problem.Code).Copies != Copies.BackupsDamaged);
 
     /// <summary>Whether an archive or restore command transfers no file.</summary>
     public static bool IsPlaceholder(string? command) =>

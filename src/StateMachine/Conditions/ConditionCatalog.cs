@@ -19,7 +19,7 @@ public enum Copies
 {
     /// <summary>Nothing.</summary>
     Trusted,
-    /// <summary>The backups may be wrong. The member's own data is sound.</summary>
+    /// <summary>The newest backup may be wrong. The present primary reports that, and may itself be sound.</summary>
     BackupsDamaged,
     /// <summary>The member's data may be wrong, and so may be every copy of it.</summary>
     Damaged,

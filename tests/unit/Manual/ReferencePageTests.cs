@@ -105,7 +105,7 @@ public sealed class ReferencePageTests
         MustBe("docs/problems.md", "effects", Table("Code | Rank | Untrusted copies | Hidden by",
             from kind in ConditionCatalog.All
             where kind.Rank != Rank.None || kind.Copies != Copies.Trusted || kind.HiddenBy != HiddenBy.Nothing
-            let copies = kind.Copies switch { Copies.Damaged => "Backups and clones", Copies.BackupsDamaged => "Backups", _ => "" }
+            let copies = kind.Copies switch { Copies.Damaged => "Clones", Copies.BackupsDamaged => "Backups", _ => "" }
             let rank = kind.Rank == Rank.None ? "" : $"{kind.Rank.AtLevel10}"
             select $"`{kind.Code}` | {rank} | {copies} | {Code(kind.HiddenBy.Code ?? "")}"));
     }
