@@ -75,6 +75,7 @@ public sealed partial class RaftNode
             since = now;
             // After the first election that came to nothing: whoever is removed must send its readers away before a ttl is over.
             hasBelonged = hasBelonged || store!.Configuration.Members.Members.Contains(SelfEndPoint);
+            ReviewRemoval();
             if (removal.IsCompleted && MayHaveNoVote())
             {
                 await removal;
@@ -201,6 +202,20 @@ public sealed partial class RaftNode
         }
     }
 
+    /// <summary>
+    /// A replacement receives the log before it is added, and finds its predecessor in that log under its own address. If
+    /// the transfer pauses, it takes the predecessor's removal for its own. No leader sends to a removed node, so a node
+    /// that has never registered and follows a leader again was mistaken.
+    /// </summary>
+    private void ReviewRemoval()
+    {
+        if (!IsRemoved || mark is not null || leadership.Leader is null || WasRegistered) return;
+        if (!Voters.Members.Contains(SelfEndPoint)) return;
+        IsRemoved = false;
+        LogStillMember(logger, RaftAddress.Format(SelfEndPoint));
+        LeadershipChanged?.Invoke(leadership);
+    }
+
     private void NoteRemoval(EndPoint leader)
     {
         IsRemoved = true;
@@ -241,4 +256,8 @@ public sealed partial class RaftNode
         Message = "This node ({Self}) was removed from the Raft group, whose Raft leader is {Leader}. Stop this agent. "
             + "To join again, empty its Raft directory and start it with raft.join")]
     private static partial void LogRemoved(ILogger logger, string self, string leader);
+
+    [LoggerMessage(Level = LogLevel.Information,
+        Message = "This node ({Self}) is a member of the Raft group. The removal concerned its predecessor")]
+    private static partial void LogStillMember(ILogger logger, string self);
 }

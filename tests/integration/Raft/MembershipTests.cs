@@ -77,6 +77,11 @@ public sealed class MembershipTests
             async () => (await group[removed].StatusAsync())["removed"] == "True", "the removed node's knowledge of it", TimeSpan.FromSeconds(30));
         Assert.Equal("False", (await group[removed].StatusAsync())["member"]);
         Assert.StartsWith("ok", await group[leader].AskAsync("p", "2 2 100 10000"), StringComparison.Ordinal);
+
+        // This node has never registered, like a replacement that has taken its predecessor's removal for its own.
+        await AddAsync(group, group.Addresses[removed]);
+        await DriverGroup.EventuallyAsync(
+            async () => (await group[removed].StatusAsync())["member"] == "True", "the membership", TimeSpan.FromSeconds(30));
     }
 
     [Fact]
