@@ -105,8 +105,8 @@ internal sealed class RehearsalMonitor(
         bool needsRestart = !wasRestartInVain && server.Known.Confirmed.Any(static failure => failure.RestartHelps);
         needsRestartSinceMs = needsRestart ? needsRestartSinceMs ?? BootClock.NowMs : null;
         if (results.IsEmpty) return RehearsalObservation.None;
-        return RehearsalObservation.Of(results)
-            with { NeedsRestartSinceMs = needsRestartSinceMs, UpstreamAccepts = upstreamAccepts };
+        RehearsalObservation found = RehearsalObservation.Of(results);
+        return found with { NeedsRestartSinceMs = needsRestartSinceMs, UpstreamAccepts = upstreamAccepts };
 
         void Continue(RehearsalJob job, Func<CancellationToken, Task<IEnumerable<RehearsalFailure?>>> round)
         {
