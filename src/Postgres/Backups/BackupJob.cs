@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;

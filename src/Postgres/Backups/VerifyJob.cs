@@ -1,5 +1,6 @@
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;

@@ -1,4 +1,4 @@
-using Patroni.Raft.Postgres.Backups;
+using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Provisioning;

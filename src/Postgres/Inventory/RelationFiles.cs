@@ -1,8 +1,7 @@
 using Npgsql;
-using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Status;
 
-namespace Patroni.Raft.Postgres.Backups;
+namespace Patroni.Raft.Postgres.Inventory;
 
 /// <summary>
 /// The result of a search for relations without a main file. PostgreSQL notices such a loss only when a query needs the
