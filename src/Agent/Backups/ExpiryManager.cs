@@ -34,7 +34,7 @@ internal sealed class ExpiryManager(RepositoryManager repositories, BackupMonito
         // A backup and a survey can take long, so the settings are read last.
         ClusterState state = await repositories.ReadCurrentAsync(cancellation);
         ImmutableArray<BackupFinding>? findings = state.Backups?.Findings;
-        if (unrecorded is not null) findings = DamageRules.Add(findings, unrecorded);
+        if (unrecorded is not null) findings = FindingRules.Add(findings, unrecorded);
         ExpiryPlan plan = RetentionRules.Plan(
             state.Settings.Backup, before, DamageRules.LastGood(survey.Present, survey.Own, findings), request, DateTimeOffset.UtcNow);
         if ((WhyRefused(tool, survey, state) ?? plan.Refusal) is { } refusal) return new([], before) { Refusal = refusal };

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Reasons;
@@ -17,7 +16,7 @@ internal static class BackupHandlers
         if (context.State.Backups is not { } backups) return context.Reject(OutcomeCode.Invalid, Why.NoBackupTool.Of());
         if (backups.Version != c.ExpectedVersion || (backups.Open?.Id ?? 0) != c.Run.Id)
             return context.Reject(OutcomeCode.StaleVersion, Why.OtherBackupRun.Of());
-        Store(context, DamageRules.Recordable(c.Run, context.State) with
+        Store(context, FindingRules.Recordable(c.Run, context.State) with
         {
             Id = backups.Open?.Id ?? context.Index,
             StartedUnixMs = backups.Open?.StartedUnixMs ?? context.UnixMs,
@@ -74,8 +73,8 @@ internal static class BackupHandlers
         bool IsKept(BackupRun one, int index) =>
             index >= all.Length - Capacity || one == all.Last(other => (other.Kind, other.Status) == (one.Kind, one.Status));
         backups = backups with { Version = context.Index, Runs = [.. all.Where(IsKept)] };
-        if (DamageRules.NeedsFullBackup(run, backups)) backups = backups with { FullDue = BackupCause.Gap, FullDueIndex = context.Index };
-        if (run.Finding is { } finding) backups = backups with { Findings = DamageRules.Add(backups.Findings, finding) };
+        if (FindingRules.NeedsFullBackup(run, backups)) backups = backups with { FullDue = BackupCause.Gap, FullDueIndex = context.Index };
+        if (run.Finding is { } finding) backups = backups with { Findings = FindingRules.Add(backups.Findings, finding) };
         if (run is { Kind: BackupKind.Full, Status: BackupStatus.Succeeded } && run.Id > backups.FullDueIndex) backups = backups with { FullDue = null };
         context.State = context.State with { Backups = backups };
         if (!run.IsOpen) context.Record("backup.end", new BackupEnded(run));

@@ -97,7 +97,7 @@ public sealed record BackupTracker
     {
         long version = seen.State.Backups!.Version;
         if (seen.IsProposing || (version == Proposed?.Version && HasJustProposed(seen))) return this;
-        run = DamageRules.Recordable(run, seen.State) with { Detail = Limits.Brief(run.Detail) };
+        run = FindingRules.Recordable(run, seen.State) with { Detail = Limits.Brief(run.Detail) };
         orders.Add(new BackupOrder.Propose(new(version, run), killsLeftovers));
         return this with { Proposed = (version, seen.NowMs) };
     }

@@ -119,8 +119,8 @@ public sealed class ExpiryRulesTests
     {
         var run = new BackupRun(BackupKind.Verify, default, new("a"), BackupStatus.Unrestorable) { Finding = new("1F", BackupVerdict.Incomplete) };
 
-        Assert.Null(DamageRules.Recordable(run, cluster.State with { FeatureLevel = FeatureLevels.BackupFindingsLevel - 1 }).Finding);
-        Assert.Equal(run, DamageRules.Recordable(run, cluster.State));
+        Assert.Null(FindingRules.Recordable(run, cluster.State with { FeatureLevel = FeatureLevels.BackupFindingsLevel - 1 }).Finding);
+        Assert.Equal(run, FindingRules.Recordable(run, cluster.State));
     }
 
     private ExpiryPlan Plan(ExpiryRequest request) => RetentionRules.Plan(cluster.State.Settings.Backup, stored,
