@@ -174,9 +174,11 @@ internal sealed class RehearsalMonitor(
             && (upstream ?? state.Leader) is { } source && state.Members.TryGetValue(source, out Member? member)
             && await LoginRehearsal.AcceptsReplicationAsync(AddressOf(member), settings, cancellation);
 
-        // In a pause, the files are the operator's.
-        if (!state.Settings.Pause) await RepairOwnFilesAsync(settings, cancellation);
-        found.AddRange(EditRehearsal.Run(settings, login.Facts));
+        // A repair writes all files, and in a pause an edit is the operator's business.
+        RehearsalFailure[] edits = [.. EditRehearsal.Run(settings, login.Facts)];
+        if (!state.Settings.Pause || edits.All(static edit => edit.Code != ProblemCodes.EditedFile))
+            await RepairOwnFilesAsync(settings, cancellation);
+        found.AddRange(edits);
         found.AddRange(await start.RunAsync(settings, login.Facts, cancellation));
         if (!state.IsNonVoter(settings.Name))
         {
