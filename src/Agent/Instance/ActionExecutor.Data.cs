@@ -99,7 +99,7 @@ public sealed partial class ActionExecutor
         CloneResult result = await ClonerOf(instance.Settings).RunAsync(
             new(new(source, address, null) { IsReplica = action.FromReplica }, proof, action.OverData,
                 context.State.SystemIdentifier, action.BaseBackupOnly)
-            { Mark = action.Mark },
+            { Mark = action.Mark, SlotHolder = action.SlotHolder is { } holder ? AddressOf(context.State, holder) : null },
             done => progress(done.Percent is { } percent ? $"cloning from {source}: {percent} %" : $"cloning from {source}"), cancellation);
         return result is CloneResult.Failed failed
             && await WhyOccupiedAsync(failed.Reason, address, context.State, cancellation) is { } shared

@@ -34,6 +34,9 @@ public sealed record CloneRequest(
 {
     /// <summary>The newest promotion that was recorded when the clone began; null when nobody keeps a record.</summary>
     public FollowMark? Mark { get; init; }
+
+    /// <summary>The server from which the copy will stream through this member's slot; null if it uses no slot.</summary>
+    public PostgresAddress? SlotHolder { get; init; }
 }
 
 /// <summary>Outcome of a clone.</summary>
@@ -82,6 +85,8 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         string passFile = Path.Combine(settings.StateDirectory, "clone-pgpass");
         try
         {
+            if (request.SlotHolder is { } holder && await CloneSlot.ReserveAsync(holder, settings, cancellation) is { } error)
+                LogNoSlot(error);
             foreach (ReplicaMethod method in Methods(request))
             {
                 UsesSource?.Invoke(method.IsBaseBackup ? SourceUse.Certain : method.NoLeader || method.NoParams ? SourceUse.None : SourceUse.Possible);
@@ -278,6 +283,8 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Creating the replica with {Method} from {Source}")]
     private partial void LogMethod(string method, string source);
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cloning although this member's slot could not be created: {Reason}")]
+    private partial void LogNoSlot(string reason);
     [LoggerMessage(Level = LogLevel.Error, Message = "Creating the replica with {Method} failed: {Reason}")]
     private partial void LogMethodFailed(string method, string reason);
     [LoggerMessage(Level = LogLevel.Information, Message = "Cloned {DataDir} from {Source} with {Method}")]

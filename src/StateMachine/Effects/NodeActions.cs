@@ -153,6 +153,8 @@ public sealed record CloneAction(NodeName Source) : NodeAction
     public DataPermit? OverData { get; init; }
     /// <summary>Whether it is a base backup whatever <c>create_replica_methods</c> says: an operator wants the leader's own data.</summary>
     public bool BaseBackupOnly { get; init; }
+    /// <summary>The member on which this member's slot must exist before the copy begins; null if it uses no slot.</summary>
+    public NodeName? SlotHolder { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Clone;
 }

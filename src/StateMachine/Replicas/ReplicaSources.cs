@@ -54,6 +54,7 @@ public static class ReplicaSources
         new(source)
         {
             Mark = FollowMark.Of(led.Promotion, view.State), FromReplica = source != led.Lease.Holder,
+            SlotHolder = view.State.Settings.Postgresql.UseSlots ? Upstream(view, led.Lease.Holder) : null,
             // During a major upgrade, the backups and the backup tool's paths may belong to the other version.
             BaseBackupOnly = view.Request.CloneFromLeader || view.State.Upgrade is { IsFinished: false } || view.Observed.Upgrade.AwaitsHook,
         };

@@ -17,6 +17,26 @@ namespace Patroni.Raft.IntegrationTests.Postgres;
 public sealed class ProvisioningTests
 {
     [Fact]
+    public async Task A_clone_keeps_its_WAL_on_a_primary_whose_agent_has_not_created_the_slot_yet()
+    {
+        await using TestInstance a = await TestInstance.PrimaryAsync("a");
+        await a.SqlAsync("ALTER SYSTEM SET wal_keep_size = 0");
+        await a.SqlAsync("SELECT pg_reload_conf()");
+        await using TestInstance b = new("b");
+        CloneRequest request = new(a.AsSource(), b.Controller.VerifyStopped()!) { SlotHolder = a.Settings.ConnectAddress };
+        Assert.IsType<CloneResult.Done>(await b.Cloner.RunAsync(request));
+        for (int segment = 0; segment < 3; segment++)
+        {
+            await a.SqlAsync($"CREATE TABLE later{segment} (); SELECT pg_switch_wal()");
+            await a.CheckpointAsync();
+        }
+
+        await b.StartAsync(LaunchMode.Standby, a);
+        await Wait.UntilAsync("the last table on the standby", async () =>
+            await b.SqlAsync("SELECT to_regclass('later2') IS NOT NULL") is true);
+    }
+
+    [Fact]
     public async Task Bootstrap_creates_the_users_runs_the_script_and_stops_cleanly()
     {
         await using TestInstance a = new("a");

@@ -275,10 +275,11 @@ public sealed class OperatorDecisionTests
         FollowMark mark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State);
         Assert.Equal(new StopAction(false), ActionIn(asked));
         Assert.Equal((DataTreatment.Remove, A), Permits.Of(ActionIn(asked.WithServer(new ServerStopped()))));
-        Assert.Equal(new CloneAction(new("c")) { Mark = mark, FromReplica = true }, ActionIn(asked.WithServer(new ServerStopped()).WithData(new NoData())));
-        Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true },
+        Assert.Equal(new CloneAction(new("c")) { Mark = mark, FromReplica = true, SlotHolder = A },
+            ActionIn(asked.WithServer(new ServerStopped()).WithData(new NoData())));
+        Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true, SlotHolder = A },
             ActionIn(asked.WithServer(new ServerStopped()).WithData(new NoData()).WithCloneFromLeader(true)));
-        Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true },
+        Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true, SlotHolder = A },
             ActionIn(Replica(cluster).WithServer(new ServerStopped()).WithData(new NoData()).WithCloneFromLeader(true)));
         Assert.Equal((DataTreatment.Remove, A),
             Permits.Of(ActionIn(asked.WithServer(new ServerStopped()).WithData(new UnfinishedData(UnfinishedWork.Clone)))));
