@@ -318,6 +318,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             {
                 Notes = history.IsEmpty ? [] : directory.Notes,
                 Activity = status.Activity,
+                HasLogicalWal = status.HasLogicalWal,
                 IsShuttingDown = PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Stopping },
                 Standbys =
                     [.. status.Replication.Where(static row => row.State is not ("startup" or "backup")).Select(StandbyOf)],

@@ -77,6 +77,9 @@ public sealed record PrimaryServer(
 
     /// <summary>Whether a smart shutdown has begun: open sessions continue, and new ones are refused.</summary>
     public bool IsShuttingDown { get; init; }
+
+    /// <summary>Whether the running server has <c>wal_level</c> logical. A report of a pending restart would come too late.</summary>
+    public bool HasLogicalWal { get; init; } = true;
 }
 
 /// <summary>What PostgreSQL's history files say of a switch of timeline.</summary>

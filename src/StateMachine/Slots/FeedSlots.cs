@@ -47,7 +47,12 @@ public static class FeedSlots
     /// <param name="slot">What PostgreSQL has under its name: without a position while it is being made.</param>
     internal static bool IsAnnounced(NodeView view, PermanentSlot feed, ReplicationSlot? slot) =>
         feed.IsLogical && slot?.Position is null && view.State.Settings.CopiesLogicalSlots && SlotPlan.IsOfCluster(feed, view.State.Settings)
-        && view.Server is PrimaryServer && MayAct(view.Observed) && OnPrimary(view.Observed, feed, null).Rule == SlotRule.Missing;
+        && view.Server is PrimaryServer && (LeaseAnnounces(view.Observed, feed)
+            || (MayAct(view.Observed) && OnPrimary(view.Observed, feed, null).Rule == SlotRule.Missing));
+
+    /// <summary>An announcement stays until the slot exists. Without it, the missing slot would count as lost.</summary>
+    private static bool LeaseAnnounces(NodeObservation world, PermanentSlot feed) =>
+        world.State.Lease?.Slots.Any(told => told.Name == feed.Name && !told.Position.IsValid) == true;
 
     /// <summary>
     /// What a node does about one. A slot is made once: where it is missing after a failover the changes since are gone, and a new one would hide that from its
@@ -172,9 +177,9 @@ public static class FeedSlots
         if (world.State.Members.Keys.Any(member => SlotNames.Of(member) == feed.Name)) return (SlotStep.Keep, SlotRule.Member);
         if (slot is null)
         {
-            bool isAnnounced = world.State.Lease?.Slots.Any(told => told.Name == feed.Name && !told.Position.IsValid) == true;
+            bool isAnnounced = LeaseAnnounces(world, feed);
             return !isAnnounced && world.State.Feeds?.Contains(feed.Name) == true ? (SlotStep.Keep, SlotRule.Ended)
-                : world.Report.PendingRestartJson.Contains("\"wal_level\"", StringComparison.Ordinal) ? (SlotStep.Keep, SlotRule.Restart)
+                : world.Server is PrimaryServer { HasLogicalWal: false } ? (SlotStep.Keep, SlotRule.Restart)
                 : (isAnnounced && MayAct(world) ? SlotStep.Create : SlotStep.Keep, SlotRule.Missing);
         }
         if (!IsOf(feed, slot)) return (SlotStep.Keep, SlotRule.Other);

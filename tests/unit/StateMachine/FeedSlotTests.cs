@@ -317,6 +317,22 @@ public sealed class FeedSlotTests
         Assert.Equal("Keep Ended", Feed(View(cluster, "b")));
     }
 
+    [Fact]
+    public void A_slot_that_waits_for_a_restart_is_not_lost()
+    {
+        TestCluster cluster = Cluster();
+        Renew(cluster, WithoutLogicalWal(View(cluster, "a")));
+        Assert.Null(cluster.State.Feeds);
+
+        // An agent of 0.5.0 can have announced it too early.
+        Renew(cluster, View(cluster, "a"));
+        Renew(cluster, WithoutLogicalWal(View(cluster, "a")));
+        Assert.Equal("Create Missing", Feed(View(cluster, "a")));
+        Assert.Single(SlotPositions.Of(View(cluster, "a").WithStateIsCurrent(false), cluster.State.Lease!));
+    }
+
+    private static NodeView WithoutLogicalWal(NodeView view) => view.WithServer((PrimaryServer)view.Server with { HasLogicalWal = false });
+
     /// <summary>A consumer that is gone must not stop the primary. Its slot is dropped, never moved: it would not notice what it misses.</summary>
     [Fact]
     public void The_slot_of_a_dead_consumer_is_dropped_before_the_disk_is_full()
@@ -424,7 +440,7 @@ public sealed class FeedSlotTests
         Assert.False(SlotPlan.Of(View(cluster, "a", Made with { IsFailover = false })).Single(static duty => duty.Name == "feed").IsReady);
         Assert.True(SlotPlan.Of(View(cluster, "a", Made)).Single(static duty => duty.Name == "feed").IsReady);
         NodeView pending = View(cluster, "a");
-        pending = pending.WithReport(pending.Report with { PendingRestartJson = """{"wal_level":{"old_value":"replica","new_value":"logical"}}""" });
+        pending = WithoutLogicalWal(pending);
         Assert.Equal("Keep Restart", Feed(pending));
         Assert.Contains("until wal_level = logical takes effect", FeedSlots.Trouble(pending.Observed));
         cluster.Accept(new RegisterPeer(TestCluster.PeerOf("feed")));
