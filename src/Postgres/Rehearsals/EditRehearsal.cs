@@ -17,9 +17,8 @@ public static class EditRehearsal
         (string File, string Key, Func<string, string> Show)[] watched =
         [
             (files.Hba, "postgresql.pg_hba", WithoutOptions),
-            (files.Ident, "postgresql.pg_ident", static line => line),
-            // A value can be a secret.
-            (files.Configuration, "postgresql.parameters", static line => line.Split(' ', '=')[0]),
+            (files.Ident, "postgresql.pg_ident", OnlyMapping),
+            (files.Configuration, "postgresql.parameters", NameOfSetting),
         ];
         string[] edited = [];
         foreach ((string file, string key, Func<string, string> show) in watched)
@@ -43,6 +42,16 @@ public static class EditRehearsal
     /// <summary>A time in the future comes from a wrong clock, and no reload would end the report.</summary>
     private static bool HasChangedSince(string file, DateTime loadedUtc) =>
         File.GetLastWriteTimeUtc(file) is var written && written > loadedUtc && written < DateTime.UtcNow;
+
+    /// <summary>A value can be a secret, and so can a line that was pasted by mistake.</summary>
+    private static string NameOfSetting(string line) =>
+        line.Split('=', 2, StringSplitOptions.TrimEntries) is [{ Length: > 0 } name, [not '=', ..]]
+        && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '_' or '.')
+            ? name
+            : "...";
+
+    private static string OnlyMapping(string line) =>
+        line.Split('#')[0].Split(' ', StringSplitOptions.RemoveEmptyEntries) is { Length: 3 } words ? string.Join(' ', words) : "...";
 
     /// <summary>The options of an authentication method can have passwords.</summary>
     private static string WithoutOptions(string rule)

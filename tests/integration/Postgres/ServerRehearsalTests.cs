@@ -71,7 +71,8 @@ public sealed class ServerRehearsalTests
     [Fact]
     public async Task Edit_of_a_generated_file_is_reported_without_secrets_and_saved_before_it_is_lost()
     {
-        await using TestInstance primary = await TestInstance.PrimaryAsync("rehearsed");
+        await using TestInstance primary = await TestInstance.PrimaryAsync(
+            "rehearsed", static settings => settings with { PgIdent = ["map system database"] });
         string rules = Path.Combine(primary.Settings.DataDir, "pg_hba.conf");
         Assert.Empty(await EditsAsync(primary));
         File.AppendAllText(rules, "host  app app 10.0.0.0/8 ldap ldapserver=a ldapbasedn=b ldapbinddn=c ldapbindpasswd=hidden\n");
@@ -85,6 +86,13 @@ public sealed class ServerRehearsalTests
         Assert.Equal(ProblemCodes.NotLoaded, Assert.Single(await EditsAsync(primary)).Code);
         await primary.SqlAsync("SELECT pg_reload_conf()");
         await Wait.UntilAsync("the reload", async () => await EditsAsync(primary) is []);
+
+        string[] pasted = ["hidden", "hidden0==", "hidden pass phrase here"];
+        foreach (string file in new[] { "postgresql.conf", "pg_ident.conf" })
+            File.AppendAllLines(Path.Combine(primary.Settings.DataDir, file), pasted);
+        RehearsalFailure[] reports = [.. EditRehearsal.Run(primary.Settings, null)];
+        Assert.Equal(2, reports.Length);
+        Assert.All(reports, static report => Assert.DoesNotContain("hidden", report.Message));
     }
 
     [Theory]
