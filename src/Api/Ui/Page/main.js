@@ -113,9 +113,9 @@ function showHeadline(seen) {
 }
 
 // The card of a member shows that member's problems, and whether it is absent.
-const otherConditions = cluster => (cluster.raft?.conditions ?? [])
-  .filter(one => !one.hidden_by && one.code !== 'member.absent').filter(one =>
-  one.source !== 'member' || one.status !== 'problem' || !cluster.members.some(({ name }) => name === one.members[0]));
+const otherConditions = cluster => (cluster.raft?.conditions ?? []).filter(one => !one.hidden_by && !isOnCard(one, cluster));
+const isOnCard = ({ code, source, status, members }, cluster) => status === 'problem'
+  && (source === 'member' || code === 'member.absent') && cluster.members.some(({ name }) => name === members[0]);
 const conditionTag = ({ status, severity }) =>
   status !== 'problem' || severity === 'warning' ? 'p.notice.warn' : severity === 'critical' ? 'p.notice.bad' : 'p.notice';
 const conditionKey = one => one.source === 'member' ? `${one.code} ${one.members[0]}` : one.code;
