@@ -73,7 +73,8 @@ public sealed class ExpiryTests
         await cluster.MustAsync(["join", token, .. b.Options]);
         foreach (string name in new[] { "shop", "closed", "refusing", "invalid", "uncataloged" }) await a.SqlAsync($"CREATE DATABASE {name}");
         await a.SqlAsync("CREATE TABLE cold AS SELECT 1 AS id; CREATE UNLOGGED TABLE scratch (); CREATE TABLE parted (id int) PARTITION BY HASH (id)");
-        await a.SqlAsync("ALTER DATABASE closed ALLOW_CONNECTIONS false; ALTER DATABASE refusing SET session_preload_libraries = absent");
+        await a.SqlAsync("ALTER DATABASE closed ALLOW_CONNECTIONS false");
+        await a.SqlAsync("UPDATE pg_database SET datcollate = 'absent' WHERE datname = 'refusing'");
         await a.SqlAsync("UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'invalid'");
         await cluster.SetUpAsync(a, "--repo", repository, "--retention", "1");
         string good = Assert.Single(BackupSteps.FullBackups(repository));
