@@ -67,9 +67,12 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
             $"SELECT kind, {CatalogNames.Bytes("name")} FROM ({ListsSql}) list (kind, name) ORDER BY 1, 2", cancellation);
         ILookup<string, string> lists = names.ToLookup(static row => row[0], static row => row[1]);
         return new(connection.PostgreSqlVersion.Major, lists.Contains("recovery"),
-            ServerParameters.Of(parameters.Select(static row => KeyValuePair.Create(row[0], Value(row)))), lists)
-        { Rules = await ReadRulesAsync(connection, cancellation) };
+            ServerParameters.Of(parameters.Select(static row => KeyValuePair.Create(row[0], Value(row)))), lists);
     }
+
+    /// <summary>This must be the last query, because Npgsql closes the connection after the error for a missing file.</summary>
+    internal async Task<ServerFacts> WithRulesAsync(NpgsqlConnection connection, CancellationToken cancellation) =>
+        this with { Rules = await ReadRulesAsync(connection, cancellation) };
 
     private static async Task<string?> ReadRulesAsync(NpgsqlConnection connection, CancellationToken cancellation)
     {

@@ -63,6 +63,7 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, b
             if (isPrimary && isSynchronous) CheckSubscriptions(await InventoryReader.RowsAsync(connection, SubscriptionsSql, timeout.Token));
             Facts = await ServerFacts.ReadAsync(connection, timeout.Token);
             if (!Facts.InRecovery) await CheckCapacityAsync(connection, timeout.Token);
+            Facts = await Facts.WithRulesAsync(connection, timeout.Token);
         }
         catch (PostgresException error) when (!isLoggedIn && LoginErrors.IsBreakage(error.SqlState))
         {
