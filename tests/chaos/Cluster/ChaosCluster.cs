@@ -50,7 +50,7 @@ internal sealed partial class ChaosCluster : HarnessCluster<ChaosNode>
         return IsWholeAsync();
     }
 
-    public override async ValueTask DisposeAsync()
+    protected override async Task EndAsync()
     {
         foreach (ChaosNode node in Nodes) node.KillAll();
         foreach (Disk disk in Nodes.SelectMany(static node => node.Disks)) disk.Remove();

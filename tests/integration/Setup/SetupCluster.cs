@@ -1,7 +1,7 @@
+using System.Collections.Concurrent;
 using System.Text.RegularExpressions;
 using Npgsql;
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
@@ -19,14 +19,25 @@ internal sealed class SetupNode(string root, string name)
     public string RaftDirectory => Path.Combine(root, name + "-raft");
     public string Api => $"http://127.0.0.1:{ApiPort}";
 
+    /// <inheritdoc cref="SetupCluster.PostgresBinaries"/>
+    public string PostgresBinaries { get; init; } = Product.PostgresBinaries;
+
+    /// <inheritdoc cref="SetupCluster.Prefix"/>
+    public string[] Prefix { get; init; } = [];
+
     public string[] WitnessOptions =>
         ["--name", name, "--address", "127.0.0.1", "--api-port", $"{ApiPort}", "--raft-port", $"{RaftPort}", "--file", File];
 
-    public string[] Options => [.. WitnessOptions, "--port", $"{Port}", "--bin-dir", Product.PostgresBinaries];
+    public string[] Options => [.. WitnessOptions, "--port", $"{Port}", "--bin-dir", PostgresBinaries];
 
     public NodeConfiguration Configuration => ConfigurationLoader.Load(new() { Path = File }).Configuration!;
 
     public Task<ApiAnswer> GetAsync(string path) => Rest.SendAsync(HttpMethod.Get, Api + path);
+
+    /// <summary>Each <c>init</c> generates a Raft password, which tells a rebuilt or copied cluster from its original.</summary>
+    public WatchedNode AsWatched() => new(name,
+        async () => System.IO.File.Exists(File) && (await GetAsync("/primary")).Status == 200,
+        () => ConfigurationLoader.Load(new() { Path = File }).Configuration?.Raft.Password ?? name);
 
     public async Task<bool> StreamsAsync() => (string?)(await GetAsync("/patroni")).Json?["replication_state"] == "streaming";
 
@@ -45,7 +56,7 @@ internal sealed class SetupNode(string root, string name)
         System.IO.File.WriteAllText(File, SettingJson.Write(ConfigurationFiles.Read(File, [])!.Merge(SettingJson.ParseObject(json, [])!)));
 
     /// <summary>Starts the agent, as its service would.</summary>
-    public void Start() => Product.StartLogged(root, File + ".log", "run", File).Dispose();
+    public void Start() => Product.StartLogged(root, File + ".log", Prefix, "run", File).Dispose();
 
     /// <summary>Stops the agent as its service would, and waits for its exit.</summary>
     public async Task StopAsync()
@@ -78,36 +89,33 @@ internal sealed class SetupNode(string root, string name)
 }
 
 /// <summary>Machines for <c>init</c> and <c>join</c>. Without systemd, their agents run in the background.</summary>
-internal sealed class SetupCluster
+internal sealed class SetupCluster : JudgedCluster
 {
-    private readonly Dictionary<string, SetupNode> nodes = [];
+    private readonly ConcurrentDictionary<string, SetupNode> nodes = [];
 
-    public string Root { get; } = CrashWatch.Begin(Directory.CreateTempSubdirectory("j").FullName);
+    /// <summary>The PostgreSQL programs. Set them before a node is used.</summary>
+    public string PostgresBinaries { get; set; } = Product.PostgresBinaries;
 
-    public SetupNode this[string name] => nodes.TryGetValue(name, out SetupNode? node) ? node : nodes[name] = new(Root, name);
+    /// <summary>A command such as <c>env</c> that starts the product. Set it before a node is used.</summary>
+    public string[] Prefix { get; set; } = [];
 
-    /// <summary>Runs a scenario. A failure shows the agents' logs.</summary>
+    public SetupNode this[string name] =>
+        nodes.GetOrAdd(name, added => new(Root, added) { PostgresBinaries = PostgresBinaries, Prefix = Prefix });
+
+    protected override IEnumerable<WatchedNode> Watched => nodes.Values.Select(static node => node.AsWatched());
+
+    /// <summary>Runs a scenario on new machines.</summary>
     public static async Task RunAsync(Func<SetupCluster, Task> scenario)
     {
-        var cluster = new SetupCluster();
-        try
-        {
-            await scenario(cluster);
-            CrashWatch.Check(cluster.Root);
-        }
-        catch (Exception error)
-        {
-            IEnumerable<string> logs = Directory.EnumerateFiles(cluster.Root, "*.log").Select(log => $"--- {log}\n{Shell.Tail(log, 25)}");
-            throw new InvalidOperationException($"{error.Message}\n{string.Join('\n', logs)}", error);
-        }
-        finally
-        {
-            foreach (SetupNode node in cluster.nodes.Values) await node.CrashAsync();
-            await TestCluster.RemoveAsync(cluster.Root);
-        }
+        await using var cluster = new SetupCluster();
+        await cluster.RunAsync(() => scenario(cluster));
     }
 
-    public Task<Printed> TryAsync(params string[] arguments) => Product.RunAsync(Root, arguments, seconds: 240);
+    public Task<Printed> TryAsync(params string[] arguments)
+    {
+        string[] command = [.. Prefix, .. Product.Executable, .. arguments];
+        return Product.RunProgramAsync(Root, command[0], command[1..], seconds: 240);
+    }
 
     public async Task<Printed> MustAsync(params string[] arguments)
     {
@@ -130,4 +138,13 @@ internal sealed class SetupCluster
     public async Task<string> TokenAsync(SetupNode node, params string[] options) => (await MustAsync(["token", "-c", node.File, .. options])).Output.Trim();
 
     public static string TokenIn(Printed printed) => Assert.Single(Regex.Matches(printed.Output, @"sudo patroni-raft join (\S+)")).Groups[1].Value;
+
+    protected override Task<string> DescribeAsync() => Task.FromResult(
+        string.Join('\n', Directory.EnumerateFiles(Root, "*.log").Select(static log => $"--- {log}\n{Shell.Tail(log, 25)}")));
+
+    protected override async Task EndAsync()
+    {
+        foreach (SetupNode node in nodes.Values) await node.CrashAsync();
+        await RemoveAsync(Root);
+    }
 }

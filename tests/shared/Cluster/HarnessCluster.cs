@@ -1,17 +1,14 @@
-using System.Diagnostics;
 using System.Text;
 
 namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>A cluster of real agents, guards and PostgreSQL in a directory of its own. A subclass makes the nodes, and ends their processes.</summary>
-internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : ICluster, IAsyncDisposable
+internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : JudgedCluster, ICluster
     where TNode : HarnessNode
 {
     // Replaced, never changed: watches go through it all the time.
     private volatile TNode[] nodes = [];
 
-    // Short: it holds unix sockets, whose paths end at 108 bytes.
-    public string Root { get; } = CrashWatch.Begin(Directory.CreateTempSubdirectory("c").FullName);
     /// <summary>The PostgreSQL programs of all nodes.</summary>
     public string PostgresBinaries => options.PostgresBinaries;
     public IReadOnlyList<TNode> Nodes => nodes;
@@ -29,27 +26,6 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
             await cluster.FormAsync();
             await scenario(cluster);
         });
-    }
-
-    /// <summary>Runs a scenario on this cluster; a failure tells what every node says, and the end of its logs.</summary>
-    public virtual async Task RunAsync(Func<Task> scenario)
-    {
-        try
-        {
-            try
-            {
-                await scenario();
-            }
-            finally
-            {
-                // A crash explains any other failure.
-                CrashWatch.Check(Root);
-            }
-        }
-        catch (Exception e)
-        {
-            throw new ScenarioFailedException($"{e.GetType().Name}: {e.Message}\n{await DescribeAsync()}", e);
-        }
     }
 
     public virtual Task FormAsync()
@@ -110,40 +86,16 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
     /// <summary>One look of <see cref="WholeAsync"/>: <see cref="IsWholeAsync"/>, and what a subclass does or asks beside it.</summary>
     protected abstract Task<bool> HasSettledAsync();
 
-    /// <summary>Ends every process, and removes the cluster's directory.</summary>
-    public abstract ValueTask DisposeAsync();
-
-    /// <summary>
-    /// Removes a directory; whoever was killed a moment ago may still have put something there, which is no failure of a test that has passed.
-    /// </summary>
-    public static Task RemoveAsync(string directory) => Wait.UntilAsync($"{directory} to be removed", () =>
-    {
-        try
-        {
-            if (Directory.Exists(directory)) Directory.Delete(directory, recursive: true);
-            return true;
-        }
-        catch (IOException)
-        {
-            return false;
-        }
-        catch (UnauthorizedAccessException)
-        {
-            // A failed scenario can leave a directory read-only. An error here would hide that failure.
-            using var chmod = Process.Start("chmod", ["-R", "u+rwX", directory]);
-            chmod.WaitForExit();
-            return false;
-        }
-    }, 30);
-
-    private async Task<string> DescribeAsync()
+    protected override async Task<string> DescribeAsync()
     {
         // The summary comes first, because the list of failed tests shows only the beginning of a message.
         StringBuilder summary = new(), text = new();
         foreach (TNode node in nodes)
         {
             ApiAnswer status = await node.GetAsync("/patroni");
-            summary.AppendLine($"{node.Name}: {status.Json?["state"]} [{status.Json?["raft"]?["rule"]}] {status.Json?["raft"]?["note"]}");
+            summary.AppendLine(status.Json is { } known
+                ? $"{node.Name}: {known["state"]} [{known["raft"]?["rule"]}] {known["raft"]?["note"]}"
+                : $"{node.Name}: {(node.AgentRuns ? status.Body : "no agent")}; its log ends with: {Shell.Tail(node.Log, 2)}");
             text.AppendLine($"--- {node.Name}: agent {(node.AgentRuns ? "runs" : "does not run")}, processes {string.Join(' ', node.Processes())}, "
                 + $"/primary {(await node.GetAsync("/primary")).Status}, /patroni {status.Status}: {status.Body}");
             text.AppendLine(Shell.Tail(node.Log, 60));
@@ -156,6 +108,3 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
         return $"{summary}{text}";
     }
 }
-
-/// <summary>A scenario failed; the message ends with what every node says.</summary>
-public sealed class ScenarioFailedException(string message, Exception cause) : Exception(message, cause);

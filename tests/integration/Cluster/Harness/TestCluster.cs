@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Security;
-using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
 
@@ -10,7 +9,6 @@ namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
 internal sealed class TestCluster : HarnessCluster<TestNode>
 {
     public const string Scope = "badday";
-    private PrimaryWatch? watch;
 
     public TestCluster(ClusterOptions options) : base(options)
     {
@@ -35,13 +33,8 @@ internal sealed class TestCluster : HarnessCluster<TestNode>
     /// <summary>Forms a cluster and runs the scenario on it.</summary>
     public static async Task RunAsync(ClusterOptions options, Func<TestCluster, Task> scenario) => await FormAndRunAsync(new TestCluster(options), scenario);
 
-    /// <summary>Runs a scenario, and checks at its end that at no time two nodes answered as primary.</summary>
-    public override Task RunAsync(Func<Task> scenario) => base.RunAsync(async () =>
-    {
-        watch ??= new(this);
-        await scenario();
-        Assert.Empty(watch.Doubles);
-    });
+    protected override IEnumerable<WatchedNode> Watched =>
+        Nodes.Select(static node => new WatchedNode(node.Name, node.IsPrimaryAsync, static () => Scope));
 
     /// <summary>Adds a node's section to the file; the node is started by the caller.</summary>
     public TestNode AddNode(string name, IEnumerable<string>? join, bool witness = false, string? joinPolicy = "ask") =>
@@ -101,9 +94,8 @@ internal sealed class TestCluster : HarnessCluster<TestNode>
         }
     }
 
-    public override async ValueTask DisposeAsync()
+    protected override async Task EndAsync()
     {
-        if (watch is not null) await watch.DisposeAsync();
         foreach (TestNode node in Nodes) node.SignalAgent(ProcessControl.SigCont);
         foreach (TestNode node in Nodes) node.KillAgent();
         await Task.WhenAll(DataNodes.Select(static async node =>
