@@ -89,7 +89,7 @@ public sealed class FullDiskTests : IAsyncLifetime
         var watch = Stopwatch.StartNew();
         await site.UntilAsync($"all nodes to stream ({cause})", async () => await Cluster.WhereAsync(IsFullAsync) is [] && await Cluster.IsWholeAsync());
         report.Say($"{cause}: all nodes stream after {watch.Elapsed.TotalSeconds:F0} s");
-        SpeedLimit.Check($"the recovery ({cause})", watch.ElapsedMilliseconds, 60_000);
+        SpeedLimit.Check($"the recovery ({cause})", watch.ElapsedMilliseconds, 60_000, busyLimit: 100_000);
         foreach (ChaosNode node in Cluster.Nodes)
         {
             await site.UntilAsync($"{node.Name} to have all acknowledged rows", async () =>

@@ -8,8 +8,8 @@ internal static class SpeedLimit
     /// <summary>The time in which a fence must have signalled every process, even without its priority on a busy machine.</summary>
     public const double BusyFenceMs = 2000;
 
-    /// <summary>A safety limit also has a wider <paramref name="busyLimit"/>, which every run enforces.</summary>
-    public static void Check(string what, double milliseconds, double limit, double busyLimit = double.MaxValue)
+    /// <summary>Other runs enforce the wider <paramref name="busyLimit"/>.</summary>
+    public static void Check(string what, double milliseconds, double limit, double busyLimit)
     {
         if (!IsEnforced) limit = busyLimit;
         if (milliseconds >= limit) throw new TimeoutException($"{what} took {milliseconds:0} ms, but the limit is {limit:0} ms");

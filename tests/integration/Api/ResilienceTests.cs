@@ -189,7 +189,7 @@ public sealed class ResilienceTests(ApiCluster api, ITestOutputHelper output)
         }
         times.Sort();
         output.WriteLine($"{when}: p50 {times[times.Count / 2]:0.0} ms, max {times[^1]:0.0} ms of {times.Count}; the machine stood still for {pause:0} ms");
-        SpeedLimit.Check($"The median answer {when}", times[times.Count / 2], 100);
-        SpeedLimit.Check($"The slowest answer {when}", times[^1] - pause, 2000);
+        SpeedLimit.Check($"The median answer {when}", times[times.Count / 2], 100, busyLimit: 1000);
+        SpeedLimit.Check($"The slowest answer {when}", times[^1] - pause, 2000, busyLimit: 9000);
     }
 }

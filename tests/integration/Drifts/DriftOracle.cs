@@ -34,7 +34,7 @@ internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
         foreach (DriftCase one in cases)
             foreach (string pattern in one.Drift.Lines["reports"]) await ReportedAsync(pattern.Replace("$NAME", HostsOf(one)[0].Name), standbys[1]);
         foreach ((DriftHost host, string condition) in Steps("repaired")) await host.UntilAsync(condition);
-        SpeedLimit.Check("the report or the repair", watch.ElapsedMilliseconds, PromiseMs);
+        SpeedLimit.Check("the report or the repair", watch.ElapsedMilliseconds, PromiseMs, busyLimit: 100_000);
 
         // Only reported drifts share a group.
         Drift drift = cases[0].Drift;

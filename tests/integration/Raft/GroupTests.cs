@@ -90,7 +90,7 @@ public sealed class GroupTests
             best = Math.Min(best, watch.ElapsedMilliseconds);
         }
 
-        SpeedLimit.Check($"{Proposals} proposals", best, Proposals * HeartbeatMs / 4);
+        SpeedLimit.Check($"{Proposals} proposals", best, Proposals * HeartbeatMs / 4, busyLimit: Proposals * HeartbeatMs / 2);
     }
 
     [Theory]

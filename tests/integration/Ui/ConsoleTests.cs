@@ -57,7 +57,7 @@ public sealed class ConsoleTests
             shownAfterMs = Math.Min(shownAfterMs, (await FailOverAsync(cluster, browser, old)).ShownAfterMs);
             await ReturnAsync(cluster, browser, old);
         }
-        SpeedLimit.Check("Showing the new primary", shownAfterMs, 2000);
+        SpeedLimit.Check("Showing the new primary", shownAfterMs, 2000, busyLimit: 20_000);
         await SwitchOverAsync(cluster, browser);
 
         string[] nodes = [.. cluster.Nodes.Select(static node => node.ApiUrl + "/")];

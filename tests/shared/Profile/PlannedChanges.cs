@@ -35,25 +35,22 @@ internal sealed class PlannedChanges(ProductionProfile profile, Random random, A
         return requested;
     }
 
-    /// <summary>A switchover that the primary cancels, for example for replication lag, is requested again.</summary>
     private async Task<Requested> SwitchOverAsync(HarnessNode primary, HarnessNode candidate)
     {
-        for (int attempt = 1; attempt <= 5; attempt++)
+        await ReplicaCheck.CatchUpAsync(primary, [candidate], profile.Deadline);
+        int before = profile.Events.All.Count;
+        bool Happened(string type) => profile.Events.All.Skip(before).Any(one => one.Type == type);
+        ApiAnswer answer = await primary.AskForSwitchoverAsync(candidate, profile.Deadline);
+        say($"{primary.Name} to {candidate.Name}: {answer.Status} {answer.Body}");
+        // The response can come before a long switchover ends.
+        await Wait.UntilAsync("the switchover to end", async () =>
         {
-            await ReplicaCheck.CatchUpAsync(primary, [candidate], profile.Deadline);
-            int before = profile.Events.All.Count;
-            bool Happened(string type) => profile.Events.All.Skip(before).Any(one => one.Type == type);
-            ApiAnswer answer = await primary.AskForSwitchoverAsync(candidate, profile.Deadline);
-            say($"{primary.Name} to {candidate.Name}: {answer.Status} {answer.Body}");
-            // The response can come before a long switchover ends.
-            await Wait.UntilAsync("the switchover to end", async () =>
-            {
-                await profile.Events.FetchAsync(primary);
-                return !Happened("failover_requested") || Happened("failover_cleared") || Happened("leader_elected");
-            }, profile.Deadline);
-            if (await profile.SettleAsync() != primary) return new(1, primary);
-        }
-        throw new InvalidOperationException($"Five switchovers from {primary.Name} to {candidate.Name} failed.");
+            await profile.Events.FetchAsync(primary);
+            return !Happened("failover_requested") || Happened("failover_cleared") || Happened("leader_elected");
+        }, profile.Deadline);
+        if (await profile.SettleAsync() != primary) return new(1, primary);
+        string? reason = profile.Events.All.Skip(before).LastOrDefault(static one => one.Type == "failover_cleared")?["reason"];
+        throw new InvalidOperationException($"The switchover from {primary.Name} to {candidate.Name} failed: {reason} {answer}");
     }
 
     private async Task<Requested> RestartAsync(HarnessNode node)

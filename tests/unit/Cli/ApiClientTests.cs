@@ -47,7 +47,7 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
             Assert.Equal(200, (await fresh.GetAsync("/cluster", default)).Status);
             if (watch.Elapsed < best) best = watch.Elapsed;
         }
-        SpeedLimit.Check("The read", best.TotalMilliseconds, 4000);
+        SpeedLimit.Check("The read", best.TotalMilliseconds, 4000, busyLimit: 4900);
         using var client = Client(Hung, Dead, new Uri(api.Url));
         await client.GetAsync("/cluster", default);
 

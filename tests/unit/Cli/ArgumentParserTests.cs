@@ -103,6 +103,6 @@ public sealed class ArgumentParserTests
         long started = Stopwatch.GetTimestamp();
         Exception? error = Record.Exception(parse);
         Assert.True(error is null or CliException { Message.Length: > 0 }, $"{input}: {error}");
-        SpeedLimit.Check(input, Stopwatch.GetElapsedTime(started).TotalMilliseconds, 1000);
+        SpeedLimit.Check(input, Stopwatch.GetElapsedTime(started).TotalMilliseconds, 1000, busyLimit: 20_000);
     }
 }
