@@ -10,7 +10,7 @@ public sealed class SitePlacementTests
     [Fact]
     public async Task Predicted_site_loss_is_survived_and_the_primary_returns_to_the_preferred_site()
     {
-        await using var cluster = new TestCluster(new() { DataNodes = 4, Witness = true });
+        await using var cluster = new TestCluster(new() { DataNodes = 4, Witness = true, Ttl = 10, RetryTimeout = 3 });
         foreach (TestNode node in cluster.Nodes) cluster.Document["nodes"]![node.Name]!["site"] = SiteOf(node);
         cluster.Document["bootstrap"]!["dcs"]!.Merge(JsonNode.Parse("""{"synchronous_mode": "quorum"}""")!);
         cluster.WriteFile();
