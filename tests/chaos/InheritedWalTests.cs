@@ -6,9 +6,10 @@ namespace Patroni.Raft.ChaosTests;
 /// <summary>The only member that can be elected has a disk full of its predecessor's unarchived WAL.</summary>
 public sealed class InheritedWalTests : IAsyncLifetime
 {
+    private static readonly Series<bool> Predecessors = new("inherited-wal", [false, true], static isLost => isLost ? "lost" : "kept");
     private readonly SmallDiskCluster site = new();
 
-    public static TheoryData<bool> Cases => [.. Sweep.Of(nameof(InheritedWalTests), 1, [false, true])];
+    public static TheoryData<bool> Cases => [.. Predecessors.Chosen];
 
     private ChaosCluster Cluster => site.Cluster;
 
@@ -17,6 +18,7 @@ public sealed class InheritedWalTests : IAsyncLifetime
     public async Task DisposeAsync() => await site.DisposeAsync();
 
     [Theory]
+    [Series(nameof(Predecessors))]
     [MemberData(nameof(Cases))]
     public Task Primary_returns_when_the_archive_is_repaired(bool predecessorIsLost) => Cluster.RunAsync(async () =>
     {

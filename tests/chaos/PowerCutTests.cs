@@ -1,9 +1,7 @@
-using System.Globalization;
-using System.Security.Cryptography;
-using System.Text;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Network;
 using Patroni.Raft.ChaosTests.PowerCuts;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -11,31 +9,41 @@ namespace Patroni.Raft.ChaosTests;
 /// <summary>Real reboots: unflushed pages are lost, the boot id is new, and the runtime directories are empty.</summary>
 public sealed class PowerCutTests
 {
-    private const string Regressions = "clone/one/standby/standby.signal:content#1";
-    private static readonly string Seed = Settings.Text("CHAOS_SEED", Settings.Text("TEST_SAMPLE", "1"));
+    private const int Parts = 16;
 
+    /// <summary>Cuts that CI runs, or that have found a fault.</summary>
+    private static readonly string[] Named =
+    [
+        "init/one/new/end",
+        "clone/one/standby/standby.signal:content#1",
+        "rewind/one/former/end",
+        "promotion/all/standby/end",
+    ];
+
+    // Only a run of a procedure reveals its writes, so a case is a numbered part of them.
+    private static readonly Series<string> Cuts = new("cut",
+        [.. Named, .. from procedure in Procedure.All from part in Enumerable.Range(1, Parts) select $"{procedure.Name}/{part}"]);
+
+    /// <summary>CHAOS_ONLY repeats single cuts from a report.</summary>
     [Fact]
+    [Series(nameof(Cuts))]
     public async Task Sweep_of_power_cuts_loses_nothing_and_needs_no_repair()
     {
-        bool isWhole = Settings.Has("CHAOS_SWEEP");
-        Assert.True(Power.Exists || !isWhole, "The sweep needs root and loop devices.");
-        string all = string.Join(',', Procedure.All.Select(static one => one.Name));
-        string chosen = isWhole ? Settings.Text("CHAOS_ONLY", all) : Sample();
-        int limit = isWhole ? (int)Settings.Number("CHAOS_CUTS", int.MaxValue) : 1;
-        string earlier = Settings.Has("CHAOS_RESUME") ? await File.ReadAllTextAsync(Settings.Text("CHAOS_RESUME", "")) : "";
-
+        string[] chosen = Settings.Has("CHAOS_ONLY") ? Settings.Text("CHAOS_ONLY", "").Split(',') : Cuts.Chosen;
         await using var sweeper = new Sweeper(new Report());
-        IEnumerable<string[]> names = chosen.Split(',').Select(static name => name.Split('/', 3));
-        foreach (IGrouping<string, string[]> group in names.GroupBy(static name => name[0]))
+        foreach (IGrouping<string, string[]> group in chosen.Select(static name => name.Split('/', 3)).GroupBy(static name => name[0]))
         {
             Procedure procedure = Assert.Single(Procedure.All, one => one.Name == group.Key);
             IEnumerable<PowerCut> named = group.Where(static name => name.Length == 3)
                 .Select(static name => new PowerCut(name[2], HitsAll: name[1] == "all"));
             foreach (PowerCut cut in await sweeper.SweepAsync(procedure, named))
                 sweeper.Failures.Add($"{procedure.Name} has no write {cut.Write}");
-            if (group.All(static name => name.Length == 3)) continue;
-            List<PowerCut> cuts = await sweeper.FindCutsAsync(procedure, earlier);
-            await sweeper.SweepAsync(procedure, Choose(procedure, cuts, earlier, limit));
+
+            string[] parts = [.. group.Where(static name => name.Length == 2).Select(static name => name[1])];
+            if (parts.Length == 0) continue;
+            Assert.True(Power.Exists, "The sweep needs root and loop devices.");
+            List<PowerCut> cuts = await sweeper.FindCutsAsync(procedure);
+            await sweeper.SweepAsync(procedure, cuts.Where(cut => parts.Contains(PartOf(cut))));
         }
         Assert.True(sweeper.Failures.Count == 0, string.Join('\n', sweeper.Failures));
     }
@@ -67,26 +75,6 @@ public sealed class PowerCutTests
             Assert.Equal(40, await primary.SqlAsync<long>("SELECT count(*) FROM unreplicated"));
         });
 
-    /// <summary>Two procedures, chosen by the seed. An upgrade would need a second version of PostgreSQL.</summary>
-    private static string Sample()
-    {
-        int seed = int.Parse(Seed, CultureInfo.InvariantCulture);
-        string[] setups = ["join", "init"];
-        string[] others = ["promotion", "snapshot", "rotate-ca", "clone", "rewind", "backup-setup", "restore"];
-        return $"{setups[seed % setups.Length]},{Regressions},{others[seed % others.Length]}";
-    }
-
-    /// <summary>The cuts for this run, in their given order. A new write does not change the rank of others.</summary>
-    private static IEnumerable<PowerCut> Choose(Procedure procedure, List<PowerCut> cuts, string earlier, int limit)
-    {
-        ulong parts = (ulong)Settings.Number("CHAOS_PARTS", 1), part = (ulong)Settings.Number("CHAOS_PART", 1);
-        Assert.InRange(part, 1UL, parts);
-        ulong Rank(PowerCut cut) => BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes($"{Seed} {cut}")));
-
-        return cuts.Intersect(cuts
-            .Where(cut => Rank(cut) % parts == part - 1)
-            .Where(cut => !earlier.Contains($"passed {procedure.NameOf(cut)} ", StringComparison.Ordinal))
-            .OrderBy(Rank)
-            .Take(limit));
-    }
+    /// <summary>A new write does not move other cuts to another part.</summary>
+    private static string PartOf(PowerCut cut) => $"{((uint)StableHash.Of($"{cut}") % Parts) + 1}";
 }

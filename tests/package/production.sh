@@ -97,11 +97,10 @@ rebuilds_from_the_repository() {
   follow backup.md 'A new cluster from a backup' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
 }
 
-# With TEST_SAMPLE, the walk takes every fourth page. PACKAGE_PAGES names the pages to take.
 walk_the_manual() {
-  local page index=${TEST_SAMPLE:-0} walk=(python3 -B "$root/tests/package/manual/walk.py")
-  for page in ${PACKAGE_PAGES:-$("${walk[@]}" --list)}; do
-    [ -z "${TEST_SAMPLE:-}" ] || [ $((index++ % 4)) = 2 ] || continue
+  local page walk=(python3 -B "$root/tests/package/manual/walk.py")
+  for page in $("${walk[@]}" --list); do
+    is_chosen "page/$page" || continue
     held "$page works on the production cluster" as_client "${walk[@]}" "$dir" "$page"
   done
 }

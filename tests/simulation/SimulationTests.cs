@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using Patroni.Raft.UnitTests;
 using Xunit;
 using Xunit.Abstractions;
@@ -7,37 +6,43 @@ using Xunit.Abstractions;
 namespace Patroni.Raft.Simulation;
 
 /// <summary>
-/// Runs the core in simulated worlds, of every plot. <c>SIM_SEED=n</c> runs one seed, <c>SIM_START</c> and <c>SIM_SEEDS</c> choose a range;
-/// <c>SIM_PLOT=name</c> one plot.
+/// Runs the core in simulated worlds, of every plot. <c>SIM_SEED=n</c> or <c>SIM_SEED=first-last</c> runs other seeds than
+/// the listed ones, of the plot <c>SIM_PLOT</c>.
 /// </summary>
 public sealed class SimulationTests(ITestOutputHelper output)
 {
-    private static ulong? Number(string name) =>
-        ulong.TryParse(Environment.GetEnvironmentVariable(name), NumberStyles.None, CultureInfo.InvariantCulture, out ulong value) ? value : null;
+    private static readonly int[]? OtherSeeds = Environment.GetEnvironmentVariable("SIM_SEED")?.Split('-').Select(int.Parse).ToArray();
 
-    private static readonly string? OnlyPlot = Environment.GetEnvironmentVariable("SIM_PLOT");
+    // The table of a plot's rules needs all its seeds, so they are one group.
+    private static readonly Series<(Plot Plot, int Seed)> Seeds = new("seed",
+        from plot in Enum.GetValues<Plot>() from seed in Enumerable.Range(1, Recorded(plot)) select (plot, seed),
+        static one => $"{one.Plot}/{one.Seed}", static one => $"{one.Plot}");
 
-    /// <summary>One seed belongs to one plot; without its name it is a seed of no plot.</summary>
-    public static TheoryData<string> Plots =>
-        [.. Enum.GetNames<Plot>().Where(static name => OnlyPlot is null ? Number("SIM_SEED") is null || name == nameof(Plot.None) : name == OnlyPlot)];
+    public static TheoryData<string> Plots => OtherSeeds is null
+        ? [.. Seeds.Chosen.Select(static one => $"{one.Plot}").Distinct()]
+        : [Environment.GetEnvironmentVariable("SIM_PLOT") ?? nameof(Plot.None)];
+
+    private static int Recorded(Plot plot) => plot switch { Plot.None => 1000, Plot.Sites => 2 * SiteCase.Count, _ => 100 };
 
     [Theory]
+    [Series(nameof(Seeds))]
     [MemberData(nameof(Plots))]
     public void SeedsKeepEveryInvariant(string plotName)
     {
         Plot plot = Enum.Parse<Plot>(plotName);
-        ulong start = Number("SIM_SEED") ?? Number("SIM_START") ?? 1;
-        ulong recorded = plot switch { Plot.None => 1000u, Plot.Sites => 2 * (uint)SiteCase.Count, _ => 100u };
-        ulong count = Number("SIM_SEED") is null ? Number("SIM_SEEDS") ?? recorded : 1;
+        int[] seeds = OtherSeeds is null
+            ? [.. Seeds.Chosen.Where(one => one.Plot == plot).Select(static one => one.Seed)]
+            : [.. Enumerable.Range(OtherSeeds[0], OtherSeeds[^1] - OtherSeeds[0] + 1)];
+        (int start, int count) = (seeds[0], seeds.Length);
         var watch = Stopwatch.StartNew();
         List<SimResult> failed = [];
         var decided = new IReadOnlyDictionary<string, int>[count];
         long entries = 0, elections = 0, branches = 0, looks = 0, led = 0, paused = 0, failsafe = 0, thaws = 0, unwatched = 0, heldBack = 0, silences = 0;
         // Without a limit, the thread pool adds threads for as long as a long run lasts, and each holds a world.
-        Parallel.For((long)start, (long)(start + count), new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount }, seed =>
+        Parallel.For(0, count, new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount }, index =>
         {
-            SimResult result = World.Run(SimOptions.Of((ulong)seed, plot: plot));
-            decided[(ulong)seed - start] = result.Decisions;
+            SimResult result = World.Run(SimOptions.Of((ulong)seeds[index], plot: plot));
+            decided[index] = result.Decisions;
             Interlocked.Add(ref entries, result.Entries);
             Interlocked.Add(ref elections, result.Elections);
             Interlocked.Add(ref branches, result.Branches);
@@ -65,6 +70,6 @@ public sealed class SimulationTests(ITestOutputHelper output)
             output.WriteLine($"({kind.Key}) {kind.Count()}: {string.Join(' ', kind.Take(20).Select(static result => result.Options.Seed))}");
         foreach (SimResult result in failed.Take(30)) output.WriteLine($"seed {result.Options.Seed}: {result.Violation!.Message}");
         Assert.True(failed.Count == 0, failed.Count == 0 ? "" : $"{failed.Count} of {count} seeds failed, the first:\n{failed[0].Report}");
-        if ((start, count) == (1, recorded)) RepositoryFiles.MustBe($"tests/simulation/rules/{plot}.txt", DecisionRecord.Table(decided));
+        if ((start, count) == (1, Recorded(plot))) RepositoryFiles.MustBe($"tests/simulation/rules/{plot}.txt", DecisionRecord.Table(decided));
     }
 }

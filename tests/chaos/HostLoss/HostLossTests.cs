@@ -6,7 +6,7 @@ namespace Patroni.Raft.ChaosTests.HostLoss;
 [Collection("one cluster at a time")]
 public sealed class HostLossTests
 {
-    private static readonly (int Members, string Name, Func<HostLossCases, Task> Run)[] Cases =
+    private static readonly Series<(int Members, string Name, Func<HostLossCases, Task> Run)> Losses = new("host-loss",
     [
         (3, "AllHostsShutDown", static one => one.AllHostsShutDownAsync()),
         (3, "NoStandbyFollows", static one => one.NewPrimaryIsLostBeforeAStandbyFollowsAsync()),
@@ -16,12 +16,13 @@ public sealed class HostLossTests
         (2, "FirstCommit", static one => one.NewPrimaryIsLostAfterItsFirstCommitAsync()),
         (2, "Interruption", static one => one.PrimaryHasNoNetworkForAMomentAsync()),
         (2, "RollingReboot", static one => one.RollingRebootAsync()),
-    ];
+    ], static one => one.Name);
 
     private readonly Report report = new();
 
     /// <summary>The cases of one size share a cluster. CHAOS_TRIALS replaces them by that many seeded trials.</summary>
     [Fact]
+    [Series(nameof(Losses))]
     public async Task One_host_can_be_lost()
     {
         if (Settings.Has("CHAOS_TRIALS"))
@@ -30,11 +31,11 @@ public sealed class HostLossTests
             await ProductionCluster.RunAsync(members, RunTrialsAsync);
             return;
         }
-        foreach (var group in Settings.Chosen(Cases, static one => one.Name).GroupBy(static one => one.Members))
+        foreach (var group in Losses.Chosen.GroupBy(static one => one.Members))
         {
             await ProductionCluster.RunAsync(group.Key, async production =>
             {
-                foreach ((_, string name, Func<HostLossCases, Task> run) in Sweep.Of(nameof(HostLossTests), 1, [.. group]))
+                foreach ((_, string name, Func<HostLossCases, Task> run) in group)
                 {
                     var cases = new HostLossCases(production, await production.SettleAsync());
                     report.Say($"{DateTime.UtcNow:HH:mm:ss} {name}");

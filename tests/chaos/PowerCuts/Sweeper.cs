@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text.RegularExpressions;
 
 namespace Patroni.Raft.ChaosTests.PowerCuts;
 
@@ -12,12 +11,9 @@ internal sealed class Sweeper(Report report) : IAsyncDisposable
     public List<string> Failures { get; } = [];
 
     /// <summary>The cuts of a procedure, in the order of their writes.</summary>
-    /// <param name="procedure">The procedure.</param>
-    /// <param name="earlier">The report of a sweep to resume. Its list of writes stays valid.</param>
-    public async Task<List<PowerCut>> FindCutsAsync(Procedure procedure, string earlier)
+    public async Task<List<PowerCut>> FindCutsAsync(Procedure procedure)
     {
-        Match listed = Regex.Match(earlier, $@"^{procedure.Name} has \d+ cuts, at: (.+)$", RegexOptions.Multiline);
-        List<string> writes = listed.Success ? [.. listed.Groups[1].Value.Split(' ')] : await ListAsync(procedure);
+        List<string> writes = await ListAsync(procedure);
         List<PowerCut> cuts = [];
         foreach (string write in writes)
         {
@@ -50,7 +46,7 @@ internal sealed class Sweeper(Report report) : IAsyncDisposable
     private async Task<List<string>> ListAsync(Procedure procedure)
     {
         // A used cluster has files, such as timeline histories, whose writes would not recur on the next cluster.
-        if (wear > 0 && Settings.Has("CHAOS_SWEEP")) await DisposeAsync();
+        if (wear > 0) await DisposeAsync();
         return (await RunAsync(procedure, []))?.Writes ?? [];
     }
 

@@ -3,16 +3,15 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Backups;
 
-/// <summary>Seeded histories with real pgBackRest. <c>BACKUP_HISTORIES</c> lists other seeds, with commas.</summary>
+/// <summary>Seeded histories with real pgBackRest.</summary>
 public sealed class BackupHistoryTests
 {
-    public static TheoryData<int> Seeds =>
-    [
-        .. Environment.GetEnvironmentVariable("BACKUP_HISTORIES")?.Split(',').Select(int.Parse)
-            ?? Sweep.Of(nameof(BackupHistoryTests), 1, [.. Enumerable.Range(1, 30)]),
-    ];
+    private static readonly Series<int> Histories = new("history", Enumerable.Range(1, 30));
+
+    public static TheoryData<int> Seeds => [.. Histories.Chosen];
 
     [Theory]
+    [Series(nameof(Histories))]
     [MemberData(nameof(Seeds))]
     public Task A_rebuild_inside_the_window_has_exactly_the_rows_of_its_time(int seed) => SetupCluster.RunAsync(async cluster =>
     {
@@ -23,7 +22,7 @@ public sealed class BackupHistoryTests
         }
         catch (Exception error)
         {
-            throw new InvalidOperationException($"BACKUP_HISTORIES={seed}: {error.Message}\n{history}", error);
+            throw new InvalidOperationException($"{Histories.NameOf(seed)}: {error.Message}\n{history}", error);
         }
     });
 }

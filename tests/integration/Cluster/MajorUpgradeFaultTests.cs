@@ -14,7 +14,11 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
     private static readonly string[] Steps = ["check", "stop-primary", "pg_upgrade", "copy-manifest", "start-primary"];
     private const int From = 15, To = 17;
 
-    protected async Task StrikeEveryStepAsync(params string[] victims)
+    private protected static Series<(string Victim, string Step)> FaultsOf(params string[] victims) => new("upgrade-fault",
+        from victim in victims from step in victim.EndsWith("pg_upgrade") ? ["pg_upgrade"] : Steps select (victim, step),
+        static fault => $"{fault.Victim.Replace(' ', '-')}/{fault.Step}");
+
+    private protected async Task StrikeEveryStepAsync(Series<(string Victim, string Step)> faults)
     {
         await using TestCluster cluster = await UpgradedCluster.CreateAsync(new() { Ttl = 8, RetryTimeout = 3 }, From, To, $"postgresql/{From}/main");
         cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"] = true;
@@ -24,9 +28,7 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
         cluster.WriteFile();
         await cluster.FormAndRunAsync(async () =>
         {
-            foreach (string victim in victims)
-                foreach (string step in victim.EndsWith("pg_upgrade") ? ["pg_upgrade"] : Sweep.Of(victim, 1, Steps))
-                    await StrikeAsync(cluster, victim, step);
+            foreach ((string victim, string step) in faults.Chosen) await StrikeAsync(cluster, victim, step);
             Assert.Empty(cluster.Leftovers());
         });
     }
@@ -102,13 +104,18 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
 
 public sealed class MajorUpgradePrimaryFaultTests(ITestOutputHelper output) : MajorUpgradeFaults(output)
 {
+    private static readonly Series<(string, string)> Faults = FaultsOf("pg_upgrade", "hung pg_upgrade", "agent", "primary");
+
     [Fact]
-    public Task Upgrade_survives_the_loss_of_the_primary_its_agent_and_pg_upgrade() =>
-        StrikeEveryStepAsync("pg_upgrade", "hung pg_upgrade", "agent", "primary");
+    [Series(nameof(Faults))]
+    public Task Upgrade_survives_the_loss_of_the_primary_its_agent_and_pg_upgrade() => StrikeEveryStepAsync(Faults);
 }
 
 public sealed class MajorUpgradeStandbyFaultTests(ITestOutputHelper output) : MajorUpgradeFaults(output)
 {
+    private static readonly Series<(string, string)> Faults = FaultsOf("standby", "reserve");
+
     [Fact]
-    public Task Upgrade_survives_the_loss_of_each_standby() => StrikeEveryStepAsync("standby", "reserve");
+    [Series(nameof(Faults))]
+    public Task Upgrade_survives_the_loss_of_each_standby() => StrikeEveryStepAsync(Faults);
 }

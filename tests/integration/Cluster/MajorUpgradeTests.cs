@@ -16,10 +16,14 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
     private const string Settings =
         "SELECT string_agg(current_setting(name), ' ') FROM unnest('{work_mem,temp_buffers,data_checksums,wal_segment_size}'::text[]) name";
 
-    public static IEnumerable<object?[]> Upgrades => Sweep.Of<object?[]>(nameof(Upgrades), 2,
-        [13, 15, "postgresql/13/main", "etc/13/main"], [15, 17, "pgsql/15/data", null], [15, 19, "pgdata", null], [17, 18, "pg17/data", "etc"]);
+    private static readonly Series<object?[]> Versions = new("upgrade",
+        [[13, 15, "postgresql/13/main", "etc/13/main"], [15, 17, "pgsql/15/data", null], [15, 19, "pgdata", null], [17, 18, "pg17/data", "etc"]],
+        static upgrade => $"{upgrade[0]}-{upgrade[1]}");
+
+    public static IEnumerable<object?[]> Upgrades => Versions.Chosen;
 
     [Theory]
+    [Series(nameof(Versions))]
     [MemberData(nameof(Upgrades))]
     public async Task Standbys_upgrade_their_own_files_and_can_take_over(int from, int to, string dataDir, string? configDir)
     {

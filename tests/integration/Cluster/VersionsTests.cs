@@ -12,7 +12,10 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 /// </summary>
 public sealed class VersionsTests
 {
+    internal static readonly Series<int> Versions = new("version", [13, 14, 16, 17, 18, 19]);
+
     [Theory]
+    [Series(nameof(Versions))]
     [Majors(13, 17, 18, 19)]
     [Majors(14, 16)]
     public async Task A_cluster_with_a_tablespace_is_formed_reconfigured_switched_rewound_and_cloned(int major)
@@ -60,6 +63,7 @@ public sealed class VersionsTests
     }
 
     [Theory]
+    [Series(nameof(Versions))]
     [Majors(13, 17, 18, 19)]
     [Majors(14, 16)]
     public async Task A_running_primary_is_adopted_without_a_restart(int major)

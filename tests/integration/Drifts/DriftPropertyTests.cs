@@ -1,20 +1,26 @@
-using System.Text.RegularExpressions;
 using Patroni.Raft.IntegrationTests.Setup;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
+using Xunit.Abstractions;
 
 namespace Patroni.Raft.IntegrationTests.Drifts;
 
-/// <summary>The promise of docs/rehearsals.md, for the drifts of catalog.txt. README.md describes the variables.</summary>
-public sealed class DriftPropertyTests
+/// <summary>The promise of docs/rehearsals.md, for the drifts of catalog.txt. DRIFT_SEED chooses other nodes and events.</summary>
+public sealed class DriftPropertyTests(ITestOutputHelper output)
 {
-    private const int SampleSize = 3;
-    private static readonly int Seed = int.Parse(Variable("DRIFT_SEED") ?? Variable("TEST_SAMPLE") ?? "1");
-    private static readonly string? Journal = Variable("DRIFT_JOURNAL");
+    private static readonly int Seed = int.Parse(Environment.GetEnvironmentVariable("DRIFT_SEED") ?? "1");
+
+    // The seed of a case depends only on its name, so a new drift changes no other case.
+    private static readonly Series<DriftCase> Drifts = new("drift",
+        from drift in Drift.ReadCatalog()
+        from place in drift.Places
+        select new DriftCase(drift, place, (int)StableHash.Of($"{Seed} {drift.Name} {place}")));
 
     [Fact]
+    [Series(nameof(Drifts))]
     public async Task Drift_is_reported_with_a_next_step_or_harms_no_later_event()
     {
-        Queue<List<DriftCase>> pending = new(Choose());
+        Queue<List<DriftCase>> pending = new(DriftCase.Group(Drifts.Chosen));
         List<string> failures = [];
         // One cluster serves all cases, until a failure leaves it in an unknown state.
         while (pending.Count > 0)
@@ -29,14 +35,13 @@ public sealed class DriftPropertyTests
                     while (pending.TryDequeue(out current))
                     {
                         string outcome = await new DriftOracle(cluster, current).RunAsync();
-                        foreach (DriftCase one in current) Record($"passed {one}: {outcome}");
+                        foreach (DriftCase one in current) output.WriteLine($"{one}: {outcome}");
                     }
                 });
             }
-            catch (InvalidOperationException error) when (current is not null)
+            catch (ScenarioFailedException error) when (current is not null)
             {
                 failures.Add($"FAILED {string.Join('|', current)} with DRIFT_SEED={Seed}: {error.Message}\nLast seen: {cluster!.Seen?.ToJsonString()}");
-                Record(failures[^1]);
             }
             finally
             {
@@ -44,26 +49,5 @@ public sealed class DriftPropertyTests
             }
         }
         Assert.True(failures.Count == 0, string.Join('\n', failures));
-    }
-
-    private static IEnumerable<List<DriftCase>> Choose()
-    {
-        var random = new Random(Seed);
-        DriftCase[] cases = [.. from drift in Drift.ReadCatalog() from place in drift.Places select new DriftCase(drift, place, random.Next())];
-        random.Shuffle(cases);
-        cases = Variable("DRIFTS") is { } pattern ? Array.FindAll(cases, one => Regex.IsMatch($"{one}", pattern)) : cases[..SampleSize];
-        Assert.NotEmpty(cases);
-        int[] shard = Array.ConvertAll((Variable("DRIFT_SHARD") ?? "1/1").Split('/'), int.Parse);
-        string done = File.Exists(Journal) ? File.ReadAllText(Journal) : "";
-        return DriftCase.Group(cases).Where((group, index) => index % shard[1] == shard[0] - 1
-            && !group.All(one => done.Contains($"passed {one}:", StringComparison.Ordinal)));
-    }
-
-    private static string? Variable(string name) => Environment.GetEnvironmentVariable(name);
-
-    /// <summary>tee appends safely while other shards write to the same file.</summary>
-    private static void Record(string line)
-    {
-        if (Journal is not null) Shell.Run($"{DateTime.UtcNow:HH:mm:ss} {line}\n", "tee", ["-a", Journal]);
     }
 }

@@ -8,29 +8,22 @@ namespace Patroni.Raft.IntegrationTests.Sandbox;
 /// <summary>The command of docs/sandbox.md finds each bug of payments.cjs, and passes the correct version.</summary>
 public sealed class ClientBugTests : IDisposable
 {
-    private static readonly int[] AllSeeds = [.. Enumerable.Range(1, 10)];
+    private static readonly Series<int> CorrectRuns = new("client", Enumerable.Range(1, 10), static seed => $"correct/{seed}");
+
+    private static readonly Series<(string Bug, int Seed)> BugRuns = new("client",
+        from bug in new[] { "pays-twice", "stale-pool", "no-timeout" } from seed in Enumerable.Range(1, 10) select (bug, seed),
+        static run => $"{run.Bug}/{run.Seed}");
 
     private readonly SandboxProject project = new();
 
-    public static TheoryData<int> Seeds => [.. Sweep.Of("correct", 1, AllSeeds)];
+    public static TheoryData<int> Seeds => [.. CorrectRuns.Chosen];
 
-    public static TheoryData<string, int> Bugs
-    {
-        get
-        {
-            string[] bugs = ["pays-twice", "stale-pool", "no-timeout"];
-            TheoryData<string, int> cases = [];
-            foreach (string bug in Sweep.Of("bugs", 1, bugs))
-            {
-                foreach (int seed in Sweep.Of(bug, 1, AllSeeds)) cases.Add(bug, seed);
-            }
-            return cases;
-        }
-    }
+    public static IEnumerable<object[]> Bugs => BugRuns.Chosen.Select(static run => new object[] { run.Bug, run.Seed });
 
     public void Dispose() => project.Dispose();
 
     [Theory]
+    [Series(nameof(CorrectRuns))]
     [MemberData(nameof(Seeds))]
     public async Task Correct_client_passes(int seed)
     {
@@ -41,6 +34,7 @@ public sealed class ClientBugTests : IDisposable
     }
 
     [Theory]
+    [Series(nameof(BugRuns))]
     [MemberData(nameof(Bugs))]
     public async Task Bug_is_found(string bug, int seed)
     {

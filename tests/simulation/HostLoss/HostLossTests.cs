@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using Patroni.Raft.UnitTests;
 using Xunit;
 using Xunit.Abstractions;
@@ -7,23 +6,25 @@ using Xunit.Abstractions;
 namespace Patroni.Raft.Simulation.HostLoss;
 
 /// <summary>
-/// Loses each host after each step of each planned work. With <c>SIM_SEEDS=n</c>, each work runs only n of its cases,
-/// evenly spread. <c>HOST_LOSS=3/Switchover</c> runs one work, and <c>HOST_LOSS=3/Switchover/12/0</c> one case.
+/// Loses each host after each step of each planned work. Only a run reveals the steps, so a case is a numbered part
+/// of the losses. <c>HOST_LOSS=3/Switchover</c> runs one whole work, and <c>HOST_LOSS=3/Switchover/12/0</c> one loss.
 /// </summary>
 public sealed class HostLossTests(ITestOutputHelper output)
 {
     private static readonly string[] Only = Environment.GetEnvironmentVariable("HOST_LOSS")?.Split('/') ?? [];
 
-    private static readonly int Sample =
-        int.TryParse(Environment.GetEnvironmentVariable("SIM_SEEDS"), CultureInfo.InvariantCulture, out int count)
-            ? count
-            : int.MaxValue;
+    /// <summary>A prime, so that each part takes the hosts in turn.</summary>
+    private const int PartCount = 31;
+
+    private static readonly Series<int> Parts = new("host-loss", Enumerable.Range(1, PartCount));
 
     private static readonly ParallelOptions Cores = new() { MaxDegreeOfParallelism = Environment.ProcessorCount };
 
     [Fact]
+    [Series(nameof(Parts))]
     public void One_host_can_be_lost_after_every_step_of_planned_work()
     {
+        int[] parts = Parts.Chosen;
         List<SimResult> failed = [];
         foreach (HostLossCase work in HostLossCase.Undisturbed.Where(IsSelected))
         {
@@ -34,7 +35,7 @@ public sealed class HostLossTests(ITestOutputHelper output)
                    from victim in Enumerable.Range(0, work.DataNodes + work.Witnesses)
                    select work with { Step = step, Victim = victim },
             ];
-            HostLossCase[] chosen = [.. Spread([.. all.Where(IsSelected)])];
+            HostLossCase[] chosen = [.. all.Where((one, index) => Only is [] ? parts.Contains((index % PartCount) + 1) : IsSelected(one))];
             ConcurrentBag<SimResult> results = [undisturbed];
             Parallel.ForEach(chosen, Cores, one => results.Add(Run(one)));
             SimResult[] bad = [.. results.Where(static one => one.Violation is not null)
@@ -68,9 +69,4 @@ public sealed class HostLossTests(ITestOutputHelper output)
 
     private static bool IsSelected(HostLossCase plan) =>
         plan.ToString().Split('/').Zip(Only).All(static pair => pair.Second == "*" || pair.First == pair.Second);
-
-    /// <summary>The shift by the index takes the hosts in turn.</summary>
-    private static IEnumerable<HostLossCase> Spread(HostLossCase[] all) => all.Length <= Sample
-        ? all
-        : Enumerable.Range(0, Sample).Select(i => all[((i * (all.Length / Sample)) + i) % all.Length]);
 }

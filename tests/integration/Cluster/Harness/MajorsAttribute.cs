@@ -16,5 +16,5 @@ internal sealed class MajorsAttribute : DataAttribute
     public int[] Majors { get; }
 
     public override IEnumerable<object[]> GetData(MethodInfo testMethod) =>
-        Sweep.Of(testMethod.Name, (Majors.Length + 1) / 2, Majors).Select(static major => new object[] { major });
+        VersionsTests.Versions.Chosen.Intersect(Majors).Select(static major => new object[] { major });
 }
