@@ -16,7 +16,7 @@ list_cases() {
   if selected package; then "$source_dir/tests/package/run" --list >"$run_dir/plan/package.list" || fail "no list of package tests"; fi
   for name in simulation chaos integration; do
     selected "$name" || continue
-    if ! env "${test_environment[@]:1}" HOME="$HOME" DOTNET_CLI_HOME="$HOME" TMPDIR="$run_dir" TEST_CASE_LIST="$run_dir/plan/$name.list" \
+    if ! env "$mark" TMPDIR="$run_dir" PATRONI_RAFT_ROOT="$source_dir" TEST_CASE_LIST="$run_dir/plan/$name.list" \
       dotnet test "$(assembly_of "$name")" --filter CaseListTests </dev/null >"$log" 2>&1; then
       cat "$log"
       fail "the cases of tests/$name cannot be listed"
