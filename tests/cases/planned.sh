@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # ./test sources this file, and sets the variables.
+# shellcheck shell=bash disable=SC2034,SC2154 # ./test sources this file, and shares the variables.
 # The runs that take their cases from plan.py: --all, --sweep and --cases.
 
 plan() { python3 -B "$source_dir/tests/cases/plan.py" "$run_dir/plan" "$@"; }
