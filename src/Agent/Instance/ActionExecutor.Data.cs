@@ -215,6 +215,7 @@ public sealed partial class ActionExecutor
         // WAL must not be reported as discarded while the directory has to stay.
         if (action.Permit.Treatment == DataTreatment.SetAside) KeptDirectories.Check(instance.Settings);
         if (action.ReplacedBy is { } leader) await SaveDiscardedWalAsync(action.Permit, leader, proof, context, cancellation);
+        if (action.ReplacedBy is not null) AlterSystemFile.Save(instance.Settings, logger);
         if (action.Permit.Treatment == DataTreatment.SetAside)
         {
             LogKept(KeptDirectories.SetAside(instance.Settings, proof, action.Permit), action.Permit.Reason);

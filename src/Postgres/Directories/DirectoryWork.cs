@@ -154,12 +154,14 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
             if ((directory + "/").StartsWith(settings.DataDir + "/", StringComparison.Ordinal) && Directory.Exists(directory))
                 Array.ForEach(Directory.GetFiles(directory, ".s.PGSQL.*"), File.Delete);
         }
+        AlterSystemFile.Restore(settings);
         SignalFiles.Prepare(settings.DataDir, LaunchMode.Standby);
         FreshCopy.Mark(settings.DataDir);
         Incarnation incarnation = DataIncarnation.Draw(settings.DataDir, settings.Name);
         // A copied mark names the source and its life: it counts for nothing here, also when it is not replaced.
         if (mark is not null) FollowMarkFile.Write(settings.DataDir, mark, settings.Name, incarnation);
         Complete(settings.StateDirectory, settings.DataDir);
+        AlterSystemFile.Forget(settings);
         return incarnation;
     }
 

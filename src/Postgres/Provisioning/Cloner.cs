@@ -78,6 +78,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             return new CloneResult.Refused($"cannot clone: {settings.DataDir} is not empty ({state.Describe()})");
         if (holdsData) request.Permit!.Require(DataTreatment.Remove, DataIncarnation.Read(settings.DataDir, settings.Name));
         if (holdsData) ServerLogs.Save(settings, logger);
+        if (holdsData) AlterSystemFile.Save(settings, logger);
         List<string> failures = [];
         string passFile = Path.Combine(settings.StateDirectory, "clone-pgpass");
         try

@@ -14,9 +14,8 @@ internal static class RestoreParameters
     /// <param name="control">The control file of the copy.</param>
     internal static string Render(PostgresSettings settings, ControlData control)
     {
-        ImmutableSortedDictionary<string, string> inForce = Read(new UserFiles(settings).Present)
-            .SetItems(Read(new ServerConfiguration(settings).ConfigurationFile))
-            .SetItems(Read(Path.Combine(settings.DataDir, "postgresql.auto.conf")));
+        ServerFiles files = ServerFiles.Read(settings) ?? new(control.MajorVersion, IsStandby: false);
+        ImmutableSortedDictionary<string, string> inForce = ServerLayers.Plain(ServerLayers.Resolve(settings, files));
         // Extensions can have their own WAL records and table access methods. Their parameters have a dot in the name.
         var result = ServerParameters.Of(
             inForce.Where(static one => one.Key.Contains('.') || one.Key.ToLowerInvariant() is Libraries or PreloadLibraries.PathName)).ToBuilder();
@@ -31,6 +30,4 @@ internal static class RestoreParameters
         result["lc_messages"] = "C";
         return string.Concat(result.Select(static one => $"{one.Key} = {PostgresqlConf.Quote(one.Value)}\n"));
     }
-
-    private static ImmutableSortedDictionary<string, string> Read(string file) => UserFileTrial.ValuesIn(UserFileTrial.Read(file));
 }

@@ -212,6 +212,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         }
         DataFiles.RemoveSockets(settings.DataDir);
         ServerLogs.Save(settings, logger);
+        AlterSystemFile.Save(settings, logger);
         RewindFingerprint before = RewindFingerprint.Take(settings.DataDir, new LocalTimelines(settings.DataDir, control).SegmentsForRewind(history));
         (work with { StartedAt = DateTimeOffset.UtcNow, Before = before, SourceTimeline = history.Timeline }).Write(settings.StateDirectory);
         return null;
