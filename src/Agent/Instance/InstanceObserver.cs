@@ -31,6 +31,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private readonly ArchiveMonitor archive = new();
     private readonly RestoreCommandMonitor restoreCommand = new();
     private readonly ReplayTimelineTracker replayTimeline = new();
+    private readonly ServerIdentity identity = new();
     private long startingSinceMs;
     private long unresponsiveSinceMs;
     private Postmaster? startingPostmaster;
@@ -191,7 +192,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         }
         StatusResult result = IsBeingStopped(postmaster)
             ? new StatusResult.NotAccepting(ServerPhase.ShuttingDown, "the database system is shutting down")
-            : await instance.Reader.ReadAsync(StatusLimit);
+            : await ReadOwnStatusAsync(postmaster);
         await directory.LookBelowAsync(postmaster, actionNumber, cancellation);
         if (result is StatusResult.Answered answer)
         {
@@ -201,6 +202,18 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         return await WhyRefusedAsync(postmaster, result, cancellation) is { } refusing
             ? Refused(actionNumber, began, refusing)
             : NotAnswering(actionNumber, began, postmaster, result);
+    }
+
+    /// <summary>The answer of another server would be taken for the state of this member's data.</summary>
+    private async Task<StatusResult> ReadOwnStatusAsync(Postmaster postmaster)
+    {
+        if (!identity.IsAddressTaken(postmaster, instance.Settings))
+        {
+            StatusResult result = await instance.Reader.ReadAsync(StatusLimit);
+            if (result is not StatusResult.Answered answer || !identity.IsSessionForeign(postmaster, answer.Backend)) return result;
+            await instance.Reader.DisconnectAsync();
+        }
+        return new StatusResult.NotAccepting(ServerPhase.NotListening, ServerIdentity.Describe(instance.Settings));
     }
 
     /// <summary>The postmaster forks a process to refuse each connection, and its shutdown waits for that process.</summary>

@@ -158,7 +158,8 @@ public abstract record StatusResult
     /// <summary>It answered.</summary>
     /// <param name="Status">The snapshot.</param>
     /// <param name="Took">Round trip.</param>
-    public sealed record Answered(InstanceStatus Status, TimeSpan Took) : StatusResult;
+    /// <param name="Backend">The process ID of the session that has answered.</param>
+    public sealed record Answered(InstanceStatus Status, TimeSpan Took, int Backend) : StatusResult;
     /// <summary>It accepts no connections: not running, or (SQLSTATE 57P03) starting, stopping, recovering.</summary>
     /// <param name="Phase">What it says about itself.</param>
     /// <param name="Reason">The error.</param>

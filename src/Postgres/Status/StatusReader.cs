@@ -78,12 +78,12 @@ public sealed class StatusReader : IAsyncDisposable
         StatusResult? result = null;
         try
         {
-            return result = new StatusResult.Answered(await session.ReadAsync(timeout.Token), Stopwatch.GetElapsedTime(begin));
+            return result = new StatusResult.Answered(await session.ReadAsync(timeout.Token), Stopwatch.GetElapsedTime(begin), session.Backend);
         }
         // A promotion fell between two functions.
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.ObjectNotInPrerequisiteState)
         {
-            return result = new StatusResult.Answered(await session.ReadAsync(timeout.Token), Stopwatch.GetElapsedTime(begin));
+            return result = new StatusResult.Answered(await session.ReadAsync(timeout.Token), Stopwatch.GetElapsedTime(begin), session.Backend);
         }
         // The session is kept, because the lock may block a new login too.
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.LockNotAvailable)

@@ -36,6 +36,9 @@ internal sealed class StatusSession : IAsyncDisposable
         version = connection.PostgreSqlVersion.Major * 10000 + connection.PostgreSqlVersion.Minor;
     }
 
+    /// <summary>The process ID of the session's backend.</summary>
+    internal int Backend => connection.ProcessID;
+
     internal static async Task<StatusSession> OpenAsync(LocalServer server, PostgresSettings settings, TimeSpan limit)
     {
         using QueryTimeout timeout = new(limit, CancellationToken.None);
