@@ -41,6 +41,11 @@ public sealed class ServerRehearsalTests
         object? oid = await primary.SqlAsync("SELECT oid FROM pg_database WHERE datname = 'app'");
         Directory.Delete(Path.Combine(primary.Settings.DataDir, "base", $"{oid}"), recursive: true);
         Assert.Equal(ProblemCodes.BrokenDatabase, (await SurveyAsync(primary))[0].Code);
+
+        RehearsalFailure? dropped = await LoginRehearsal.OfRewindAsync(
+            primary.Settings.Name, primary.Settings.ConnectAddress, primary.Settings with { Database = "dropped" }, default);
+        Assert.Contains("postgresql.database", dropped?.Message);
+        Assert.DoesNotContain("pg_hba", dropped?.Message);
     }
 
     [Fact]
