@@ -21,10 +21,16 @@ inhibit_rules:
   - source_matchers: ['alertname="PatroniRaftCommitsBlocked"']
     target_matchers: ['alertname=~"PatroniRaft(SyncDegraded|NoFailoverCandidate)"']
     equal: [scope]
+  - source_matchers: ['alertname="PatroniRaftNoClientPath"']
+    target_matchers: ['alertname="PatroniRaftAddressLost"']
+    equal: [scope]
+  - source_matchers: ['alertname=~"PatroniRaft(NoClientPath|ClientPathBroken)"']
+    target_matchers: ['alertname=~"PatroniRaft(NotChecked|MemberProblem)"', 'code=~"pooler.login|proxy.outdated"']
+    equal: [scope]
 
   # The rest follows the column "Hidden by" of docs/problems.md.
   - source_matchers: ['alertname="PatroniRaftOneMoreFailureStops"']
-    target_matchers: ['alertname="PatroniRaftNotChecked"', 'code=~"raft.link|replication.login|rewind.unusable"']
+    target_matchers: ['alertname="PatroniRaftNotChecked"', 'code=~"api.link|raft.link|replication.login|rewind.unusable"']
     equal: [scope]
   - source_matchers: ['alertname=~"PatroniRaft.*"', 'code="archive.failing"']
     target_matchers: ['alertname=~"PatroniRaft.*"', 'code="archive.delayed"']

@@ -250,6 +250,20 @@ tests:
               summary: Applications fail on the primary of a, and would work on a standby
               description: "`patroni-raft list` shows the cause, and the switchover that helps."
 
+  - name: a broken address gives one alert for the cluster, and one that has never worked gives none
+    interval: 15s
+    input_series:
+      - {series: 'patroni_raft_condition{scope="a",name="n1",code="path.none",status="problem",level="critical"}', values: '1x80'}
+      - {series: 'patroni_raft_condition{scope="a",name="n2",code="path.none",status="problem",level="critical"}', values: '1x80'}
+      - {series: 'patroni_raft_condition{scope="b",name="n1",code="path.broken",status="problem",level="warning"}', values: '1x80'}
+      - {series: 'patroni_raft_condition{scope="c",name="n1",code="path.unverified",status="problem",level="info"}', values: '1x80'}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 19m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PatroniRaftNoClientPath",alertstate="firing",scope="a",severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="PatroniRaftClientPathBroken",alertstate="firing",scope="b",severity="warning"}', value: 1}
+
   - name: a witness, nostream, node maintenance and stop-cluster fire nothing, unlike a stopped replica
     interval: 15s
     input_series:

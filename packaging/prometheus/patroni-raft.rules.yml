@@ -81,7 +81,7 @@ groups:
 
       - alert: PatroniRaftCriticalProblem
         # The catalog of docs/problems.md sets the level. The codes that are left out have an alert of their own.
-        expr: max by (scope, name, code) (patroni_raft_condition{status="problem",level="critical",code!~"archive.gap|availability.no-eligible-member|disk.trouble|lease.overdue|primary.impaired|primary.stalled|quorum.lost|stall..*|sync.blocked"}) == 1
+        expr: max by (scope, name, code) (patroni_raft_condition{status="problem",level="critical",code!~"archive.gap|availability.no-eligible-member|disk.trouble|lease.overdue|path.none|primary.impaired|primary.stalled|quorum.lost|stall..*|sync.blocked"}) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -96,6 +96,22 @@ groups:
           summary: Applications fail on the primary of {{ $labels.scope }}, and would work on a standby
           description: "`patroni-raft list` shows the cause, and the switchover that helps."
 
+      - alert: PatroniRaftNoClientPath
+        expr: max by (scope) (patroni_raft_condition{code="path.none"}) == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: Applications cannot reach the primary of {{ $labels.scope }}
+          description: "The primary runs, but no proxy, virtual IP or endpoint leads to it. `patroni-raft list` shows the cause."
+
+      - alert: PatroniRaftClientPathBroken
+        expr: max by (scope) (patroni_raft_condition{code="path.broken"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: One address of the applications of {{ $labels.scope }} is broken
+          description: "Another address still leads to the primary. `patroni-raft list` shows the cause."
+
       - alert: PatroniRaftNotChecked
         # The collations are not checked in the databases from which pg_hba keeps the superuser out, which is a usual choice.
         expr: max by (scope, name, code) (patroni_raft_condition{status="not_checked",code!="collation.mismatch"}) == 1
@@ -106,7 +122,7 @@ groups:
           description: "The next failover is not known to work. `patroni-raft list` shows the cause and the next step."
 
       - alert: PatroniRaftRiskySetting
-        expr: max by (scope, name, code) (patroni_raft_condition{code=~"archive.replaced|certificate.mixed|config.differs|sync.not-waiting"}) == 1
+        expr: max by (scope, name, code) (patroni_raft_condition{code=~"archive.replaced|certificate.mixed|config.differs|sync.not-waiting|vip.differs"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -4,6 +4,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Agent.Rehearsals;
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
@@ -34,7 +35,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private readonly RehearsalMonitor rehearsals =
         new(parts.Instance, voter.Configuration, parts.Poolers, parts.SharedLocations, parts.Configuration.TakeAgain,
             parts.Ending);
-    private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync);
+    private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync,
+        static async (addresses, cancellation) => (await ReachProbe.FailuresAsync(addresses, cancellation)).Keys);
     private readonly AdvisoryMonitor advisories = new();
     private readonly BootstrapEditTracker bootstrapEdits = new();
     private LeaderChangeTracker leaderChange;
@@ -80,7 +82,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Traits = Traits(node, seen),
             Report = report with
             {
-                TagsJson = MemberTags.WithRejectedBy(rehearsals.WithDigests(report.TagsJson), RehearsalRules.RejectedBy(state, rehearsed.Failures)),
+                TagsJson = MemberTags.WithRejectedBy(
+                    rehearsals.LookAtTags(report.TagsJson, state, applied.IsCurrent), RehearsalRules.RejectedBy(state, rehearsed.Failures)),
                 Advisories = advisories.Look(state, parts.Instance.Settings, seen.Status ?? seen.Last, now),
             },
             Poolers = parts.Poolers.Work,
@@ -216,7 +219,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress
                 : seen.Server.Recovery.RestoreBusyMs >= ShownRestoreMs && voter.Cluster.Current.State.Leadership is not Led ? "fetching WAL from the archive" : "",
             Problems = Problems(seen, upstream, status),
-            NotChecked = ProblemList.Of(links.Look(voter.Cluster.Current.State, voter.Self, parts.Ending)),
+            NotChecked = links.Look(voter.Cluster.Current.State, voter.Self, parts.Ending),
             WatchdogFailed = watchdogFailed,
             HasOwnCertificate = voter.Certificates.Managed?.IsReplaced(parts.Instance.Settings) == true,
             RequiresTls = voter.Certificates.Managed?.IsRequired == true,

@@ -18,20 +18,28 @@ public enum RouteAnswer
 }
 
 /// <summary>
-/// Looks whether a PostgreSQL answers at an address, without logging in: it is asked whether it speaks TLS, which it answers to everybody and does not log.
+/// Looks whether a PostgreSQL answers at an address, without logging in: it is asked for encryption, which it answers to everybody.
 /// </summary>
 public static class Route
 {
-    private static ReadOnlySpan<byte> SslRequest => [0, 0, 0, 8, 4, 210, 22, 47];
+    private static readonly byte[] SslRequest = [0, 0, 0, 8, 4, 210, 22, 47], GssRequest = [0, 0, 0, 8, 4, 210, 22, 48];
 
-    /// <summary>Yes, no, or an error message. Any other byte is from another program, such as an HTTP server.</summary>
-    private static ReadOnlySpan<byte> PostgresAnswers => "SNE"u8;
+    /// <summary>Yes to TLS, yes to GSSAPI, no, or an error message. Any other byte is from another program, such as an HTTP server.</summary>
+    private static ReadOnlySpan<byte> PostgresAnswers => "SGNE"u8;
 
-    /// <summary>Looks.</summary>
+    /// <summary>Asks for TLS, which every pooler understands. A server that agrees logs that the handshake did not follow.</summary>
     /// <param name="address">Where.</param>
     /// <param name="limit">How long connection and answer may take, each.</param>
     /// <param name="cancellation">Ends it.</param>
-    public static async Task<RouteAnswer> AskAsync(PostgresAddress address, TimeSpan limit, CancellationToken cancellation)
+    public static Task<RouteAnswer> AskAsync(PostgresAddress address, TimeSpan limit, CancellationToken cancellation) =>
+        AskAsync(address, SslRequest, limit, cancellation);
+
+    /// <summary>Asks for GSSAPI encryption, about which neither PostgreSQL nor PgBouncer logs anything. For periodic checks.</summary>
+    /// <inheritdoc cref="AskAsync(PostgresAddress, TimeSpan, CancellationToken)" path="/param"/>
+    public static Task<RouteAnswer> AskQuietlyAsync(PostgresAddress address, TimeSpan limit, CancellationToken cancellation) =>
+        AskAsync(address, GssRequest, limit, cancellation);
+
+    private static async Task<RouteAnswer> AskAsync(PostgresAddress address, byte[] request, TimeSpan limit, CancellationToken cancellation)
     {
         using var client = new TcpClient { NoDelay = true };
         if (await ConnectAsync(client, address, limit, cancellation) is not null) return RouteAnswer.Unreachable;
@@ -40,7 +48,7 @@ public static class Route
         try
         {
             NetworkStream stream = client.GetStream();
-            await stream.WriteAsync(SslRequest.ToArray(), patience.Token);
+            await stream.WriteAsync(request, patience.Token);
             byte[] answer = new byte[1];
             return await stream.ReadAsync(answer, patience.Token) == 1 && PostgresAnswers.Contains(answer[0])
                 ? RouteAnswer.Answers

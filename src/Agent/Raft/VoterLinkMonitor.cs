@@ -6,39 +6,63 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Agent.Raft;
 
 /// <summary>
-/// Checks that the other voters answer this one. In a working group only the Raft leader talks to the voters, so a firewall
-/// between two followers, or a stopped witness, would otherwise go unnoticed until the next election.
+/// Checks that the other voters answer this one. In a working group only the Raft leader talks to the voters, and no node
+/// needs another's REST API. A firewall between two voters, or a stopped witness, would otherwise go unnoticed until an outage.
 /// </summary>
 /// <param name="jobs">Runs the probes.</param>
-/// <param name="probe">Returns the Raft addresses of the other voters that do not answer.</param>
-internal sealed class VoterLinkMonitor(BackgroundJobs jobs, Func<CancellationToken, Task<string[]>> probe)
+/// <param name="probeRaft">Returns the Raft addresses of the other voters that do not answer.</param>
+/// <param name="probePorts">Returns those of the given host:port addresses that accept no connection.</param>
+internal sealed class VoterLinkMonitor(
+    BackgroundJobs jobs, Func<CancellationToken, Task<string[]>> probeRaft,
+    Func<IEnumerable<string>, CancellationToken, Task<IEnumerable<string>>> probePorts)
 {
     private const long PauseMs = 30_000, RetryMs = 5_000;
 
     /// <summary>A probe waits only briefly, so a busy or restarting voter can miss some.</summary>
     private const int ConfirmingRounds = 3;
 
-    private readonly BackgroundJob<ImmutableDictionary<string, int>> job =
-        jobs.Create<ImmutableDictionary<string, int>>("the probe of the other voters");
+    private readonly BackgroundJob<ImmutableDictionary<Link, int>> job =
+        jobs.Create<ImmutableDictionary<Link, int>>("the probe of the other voters");
 
-    /// <summary>Starts a probe if one is due. Returns why the links are not known to work, or null.</summary>
-    public MemberProblem? Look(ClusterState state, NodeName self, CancellationToken ending)
+    /// <summary>Starts a probe if one is due. Returns why the links are not known to work.</summary>
+    public ProblemList Look(ClusterState state, NodeName self, CancellationToken ending)
     {
-        if (state.IsNonVoter(self)) return null;
-        ImmutableDictionary<string, int> missed = job.Last?.Value ?? ImmutableDictionary<string, int>.Empty;
-        job.Start(missed.IsEmpty ? PauseMs : RetryMs, async cancellation => (await probe(cancellation))
-            .Where(address => ExpectedAt(state, address) is not null)
-            .ToImmutableDictionary(static address => address, address => missed.GetValueOrDefault(address) + 1), ending);
-        if (missed.IsEmpty) return null;
+        if (state.IsNonVoter(self)) return default;
+        ImmutableDictionary<Link, int> missed = job.Last?.Value ?? ImmutableDictionary<Link, int>.Empty;
+        job.Start(missed.IsEmpty ? PauseMs : RetryMs, async cancellation => (await FindMissedAsync(state, self, cancellation))
+            .ToImmutableDictionary(static link => link, link => missed.GetValueOrDefault(link) + 1), ending);
+        if (missed.IsEmpty) return default;
 
-        string names = string.Join(", ", missed.Where(static link => link.Value >= ConfirmingRounds)
-            .Select(link => ExpectedAt(state, link.Key)).OfType<string>().Order(StringComparer.Ordinal));
-        return names.Length == 0 ? null : new(ProblemCodes.RaftLink, $"the Raft port of {names} does not answer this member, "
-            + "so a failover could lack a majority; check the agent there and the firewall with 'patroni-raft raft status'");
+        (string raft, string api) = (Names(ProblemCodes.RaftLink), Names(ProblemCodes.ApiLink));
+        return ProblemList.Of(
+            raft.Length == 0 ? null : new(ProblemCodes.RaftLink, $"the Raft port of {raft} does not answer this member, "
+                + "so a failover could lack a majority; check the agent there and the firewall with 'patroni-raft raft status'"),
+            api.Length == 0 ? null : new(ProblemCodes.ApiLink, $"the REST API of {api} does not answer this member, so commands "
+                + "and failsafe mode can fail; open the firewall, or correct restapi.listen and restapi.connect_address there"));
+
+        string Names(string code) => string.Join(", ", missed
+            .Where(link => link.Key.Code == code && link.Value >= ConfirmingRounds && IsExpected(state, link.Key.Node))
+            .Select(static link => link.Key.Node.Value).Order(StringComparer.Ordinal));
     }
 
-    /// <summary>The name of the voter at an address. Null for an absent member, which every display shows already.</summary>
-    private static string? ExpectedAt(ClusterState state, string address) => state.Peers.Values
-        .FirstOrDefault(peer => peer.RaftAddress == address
-            && state.Members.GetValueOrDefault(peer.Name) is null or { Presence: MemberPresence.Alive })?.Name.Value;
+    /// <summary>Every display shows an absent member already.</summary>
+    private static bool IsExpected(ClusterState state, NodeName node) =>
+        state.Peers.ContainsKey(node) && state.Members.GetValueOrDefault(node) is null or { Presence: MemberPresence.Alive };
+
+    private static string ApiAddressOf(Peer peer) =>
+        Uri.TryCreate(peer.ApiUrl, UriKind.Absolute, out Uri? url) ? $"{url.Host}:{url.Port}" : peer.ApiUrl;
+
+    /// <summary>A voter whose Raft port is silent may be down, so its REST API is not reported in addition.</summary>
+    private async Task<IEnumerable<Link>> FindMissedAsync(ClusterState state, NodeName self, CancellationToken cancellation)
+    {
+        string[] silent = await probeRaft(cancellation);
+        ILookup<bool, Peer> answers = state.Peers.Values
+            .Where(peer => peer.Name != self && IsExpected(state, peer.Name)).ToLookup(peer => !silent.Contains(peer.RaftAddress));
+        Peer[] voters = [.. answers[true].Where(static peer => !peer.IsNonVoter)];
+        IEnumerable<string> closed = await probePorts(voters.Select(ApiAddressOf), cancellation);
+        return answers[false].Select(static peer => new Link(ProblemCodes.RaftLink, peer.Name))
+            .Concat(voters.Where(peer => closed.Contains(ApiAddressOf(peer))).Select(static peer => new Link(ProblemCodes.ApiLink, peer.Name)));
+    }
+
+    private sealed record Link(string Code, NodeName Node);
 }

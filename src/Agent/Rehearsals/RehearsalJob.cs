@@ -21,7 +21,10 @@ internal sealed class RehearsalJob(BackgroundJobs jobs, string name, string code
     private volatile bool wasOverdue;
 
     /// <summary>The rounds so far.</summary>
-    public RehearsalTracker Known => job.Last?.Value ?? RehearsalTracker.None;
+    public RehearsalTracker Known => Finished ?? RehearsalTracker.None;
+
+    /// <summary>The same, but null until the first round has ended.</summary>
+    public RehearsalTracker? Finished => job.Last?.Value;
 
     /// <summary>The confirmed results. Only a round that ends in time clears an overdue one, so slow rounds give a steady report.</summary>
     public ImmutableArray<RehearsalFailure> Results =>

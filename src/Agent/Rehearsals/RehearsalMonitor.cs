@@ -3,6 +3,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
@@ -47,6 +48,7 @@ internal sealed class RehearsalMonitor(
         "check whether systemctl answers", ending);
     private readonly RehearsalJob proxies = new(instance.Jobs, "the rehearsal of the proxies", ProblemCodes.PoolerLogin,
         "check the network, and the load of the proxy hosts", ending);
+    private readonly PathMonitor paths = new(instance, configuration, poolers, ending);
     private readonly StartRehearsal start = new();
     private readonly ExtensionSurvey extensions = new();
     private readonly UnitRehearsal systemd = new();
@@ -54,7 +56,7 @@ internal sealed class RehearsalMonitor(
     private volatile string? digests;
     private string[] knownDigests = [];
     private ImmutableArray<ProxyHost>? knownProxies;
-    private (string? Tags, string? Digests, string Result) tagged = (null, null, "");
+    private (string? Tags, string? Digests, string? Paths, string Result) tagged = (null, null, null, "");
     private int loginRounds;
     private bool lackedOwnFile;
     private Postmaster? postmaster;
@@ -116,11 +118,15 @@ internal sealed class RehearsalMonitor(
         }
     }
 
-    /// <summary>Adds <see cref="MemberTags.Digests"/> to the member's tags. Both rarely change, so the result is kept.</summary>
-    public string WithDigests(string tags)
+    /// <summary>
+    /// Continues the rehearsal of the applications' addresses, which needs no local server. Adds <see cref="MemberTags.Paths"/>
+    /// and <see cref="MemberTags.Digests"/> to the member's tags. They rarely change, so the result is kept.
+    /// </summary>
+    public string LookAtTags(string tags, ClusterState state, bool isCurrent)
     {
-        string? own = digests;
-        if ((tagged.Tags, tagged.Digests) != (tags, own)) tagged = (tags, own, MemberTags.WithDigests(tags, own));
+        (string? own, string? tried) = (digests, paths.Look(state, isCurrent));
+        if ((tagged.Tags, tagged.Digests, tagged.Paths) != (tags, own, tried))
+            tagged = (tags, own, tried, MemberTags.WithPaths(MemberTags.WithDigests(tags, own), tried));
         return tagged.Result;
     }
 
@@ -215,10 +221,16 @@ internal sealed class RehearsalMonitor(
         return
         [
             AgentRehearsal.Run(configuration),
+            RehearseInterface(configuration.Current.Vip),
             noProgram is null ? null : new(ProblemCodes.RewindUnusable, $"this member might not rejoin after a failover, because {noProgram}"),
             await DataFileRehearsal.RunAsync(settings, source is null ? null : AddressOf(source), cancellation),
         ];
     }
+
+    private static RehearsalFailure? RehearseInterface(AddressList vip) =>
+        vip.Addresses.IsEmpty || HostNetwork.WhyNoInterface(vip.Interface) is not { } absent ? null
+        : new(ProblemCodes.Address, $"this member cannot hold the virtual IP, because {absent}. Correct vip.interface, and run "
+            + "'patroni-raft reload CLUSTER MEMBER'");
 
     private ImmutableArray<RehearsalFailure> LookAtRepository(PostgresSettings settings, ClusterState state, bool mayStart)
     {

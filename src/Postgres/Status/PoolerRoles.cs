@@ -54,15 +54,24 @@ public static class PoolerRoles
     /// <summary>Logs in as the role of a proxy, and calls the function as PgBouncer does. Returns the error, or null.</summary>
     public static async Task<string?> TryLookupAsync(PostgresAddress address, Credentials role, string database, CancellationToken cancellation)
     {
+        Exception? error = await LookUpAsync(address, role, database, cancellation);
+        cancellation.ThrowIfCancellationRequested();
+        return error is null ? null : ErrorText.Of(error);
+    }
+
+    /// <summary>The same with the exception, which can also be that of the cancellation.</summary>
+    internal static async Task<Exception?> LookUpAsync(
+        PostgresAddress address, Credentials role, string database, CancellationToken cancellation)
+    {
         try
         {
             await using LocalServer server = LocalServer.ThroughPooler(address, role, database);
             await server.ScalarAsync("SELECT pg_catalog.count(*) FROM patroni_raft.pooler_login('')", cancellation, Limit);
             return null;
         }
-        catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
-            return ErrorText.Of(error);
+            return error;
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Patroni.Raft.StateMachine.Configuration;
@@ -36,6 +37,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>See <see cref="Digests"/>. Never set below feature level 9.</summary>
     public const string DigestsKey = "$digests";
 
+    /// <summary>See <see cref="Paths"/>. Never set below feature level 10.</summary>
+    public const string PathsKey = "$paths";
+
     private static readonly ConditionalWeakTable<MemberReport, MemberTags> Cache = [];
 
     /// <summary>Data center, zone or region that the node runs in (<c>site</c>); null when it does not say.</summary>
@@ -62,6 +66,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The digests of the settings that a failover should not change; null before the first rehearsal.</summary>
     public string? Digests { get; init; }
 
+    /// <summary>The applications' addresses that the node knows, with its results; null if it does not report them.</summary>
+    public ImmutableArray<PathResult>? Paths { get; init; }
+
     /// <summary>No tags.</summary>
     public static MemberTags None { get; } = new(1, false, false, false, false, null);
 
@@ -70,13 +77,13 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
 
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
     public static bool IsAgents(string key) =>
-        key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey or DigestsKey;
+        key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey or DigestsKey or PathsKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
         json.Contains("\"$", StringComparison.Ordinal) && SettingJson.ParseObject(json, new List<ConfigurationProblem>()) is { } tags
             ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey).Without(CopyTurnKey)
-                .Without(RejectedByKey).Without(DigestsKey))
+                .Without(RejectedByKey).Without(DigestsKey).Without(PathsKey))
             : json;
 
     /// <summary>The tags of a node with whom a change feed would not go on for certain.</summary>
@@ -99,6 +106,10 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The tags with <see cref="DigestsKey"/>.</summary>
     public static string WithDigests(string json, string? digests) =>
         digests is null ? json : With(json, DigestsKey, new(digests, SettingScalarKind.Text));
+
+    /// <summary>The tags with <see cref="PathsKey"/>. An empty text says that the node has no such address.</summary>
+    public static string WithPaths(string json, string? paths) =>
+        paths is null ? json : With(json, PathsKey, new(paths, SettingScalarKind.Text));
 
     /// <summary>Whether a member rejects the node's replication login.</summary>
     public bool IsRejectedBy(NodeName member) => RejectedBy?.Split('\n').Contains(member.Value) == true;
@@ -131,6 +142,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
                 Vip = tags.TryGetProperty(VipKey, out JsonElement vip) ? vip.GetString() : null,
                 Warnings = tags.TryGetProperty(WarningsKey, out JsonElement warnings) ? warnings.ToString() : null,
                 Digests = tags.TryGetProperty(DigestsKey, out JsonElement digests) ? digests.ToString() : null,
+                Paths = tags.TryGetProperty(PathsKey, out JsonElement paths) ? PathResult.Parse(paths.ToString()) : null,
                 RejectedBy = tags.TryGetProperty(RejectedByKey, out JsonElement rejecting) ? rejecting.ToString() : null,
             };
         }

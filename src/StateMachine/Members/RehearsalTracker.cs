@@ -15,6 +15,9 @@ public sealed record RehearsalFailure(string Code, string Message, NodeName? Tar
     /// <summary>Whether the cause is in the server's memory, so that a restart removes it.</summary>
     public bool RestartHelps { get; init; }
 
+    /// <summary>Tells apart the things that one check tries, if they are not members.</summary>
+    public string? Subject { get; init; }
+
     /// <summary>A check that could not be made.</summary>
     public static RehearsalFailure NotChecked(string code, string message, NodeName? target = null) =>
         new(code, message, target) { IsDefinite = false };
@@ -50,5 +53,6 @@ public sealed record RehearsalTracker(ImmutableArray<RehearsalFailure> Latest, I
         : new(found, [.. from now in found where Same(Latest, now) is not null select now.IsDefinite ? now : Same(Confirmed, now) ?? now]);
 
     private static RehearsalFailure? Same(ImmutableArray<RehearsalFailure> earlier, RehearsalFailure now) =>
-        earlier.FirstOrDefault(before => (before.Code, before.Target, before.IsDefinite) == (now.Code, now.Target, now.IsDefinite));
+        earlier.FirstOrDefault(before =>
+            (before.Code, before.Target, before.Subject, before.IsDefinite) == (now.Code, now.Target, now.Subject, now.IsDefinite));
 }

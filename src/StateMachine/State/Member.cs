@@ -74,6 +74,12 @@ public sealed record Member(NodeName Name, MemberPresence Presence, MemberReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Incarnation? DivergedData { get; init; }
 
+    /// <summary>
+    /// The applications' addresses that this member has ever reached, one in each line. Never set below feature level 10.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? ReachedPaths { get; init; }
+
     /// <summary>Whether an operator wants nobody to rely on it: neither clients nor commits.</summary>
     [JsonIgnore] public bool IsSetAside => Maintenance is not null || Fence is not null;
 

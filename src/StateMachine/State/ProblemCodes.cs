@@ -9,6 +9,16 @@ public static class ProblemCodes
 {
     /// <summary>The addresses of the <c>vip</c> section cannot be set or removed.</summary>
     public const string Address = "vip.failed";
+    /// <summary>A possible primary has other addresses in its <c>vip</c> section than the leader.</summary>
+    public const string AddressDiffers = "vip.differs";
+    /// <summary>Another voter does not answer this member on the port of its REST API.</summary>
+    public const string ApiLink = "api.link";
+    /// <summary>One address of the applications is broken, and another works.</summary>
+    public const string BrokenPath = "path.broken";
+    /// <summary>An address of the applications is broken, and no other works.</summary>
+    public const string NoPath = "path.none";
+    /// <summary>The members have never reached an address of the applications.</summary>
+    public const string UnverifiedPath = "path.unverified";
     /// <summary>The configuration file or the Raft directory has changed, so the agent might not rejoin after a restart.</summary>
     public const string AgentFiles = "agent.start-files";
     /// <summary>systemd would not start the agent after a reboot or a crash.</summary>

@@ -123,4 +123,7 @@ public static class FeatureLevels
     /// The feature level from which the primary checks who confirms commits, and a winner checks its WAL files.
     /// </summary>
     public const int EvidenceLevel = 10;
+
+    /// <summary>The feature level from which members report the applications' addresses, and the log remembers which have worked.</summary>
+    public const int ClientPathsLevel = 10;
 }

@@ -9,21 +9,27 @@ namespace Patroni.Raft.UnitTests.Agent;
 
 public sealed class VoterLinkMonitorTests
 {
-    [Fact]
-    public void Voter_is_named_after_three_missed_probes_and_until_it_answers()
+    [Theory]
+    [InlineData(ProblemCodes.RaftLink)]
+    [InlineData(ProblemCodes.ApiLink)]
+    public void Voter_is_named_after_three_missed_probes_and_until_it_answers(string code)
     {
         long nowMs = 0;
         var jobs = new BackgroundJobs(() => nowMs, NullLogger<BackgroundJobs>.Instance);
         using var ended = new SemaphoreSlim(0);
         jobs.Changed += () => ended.Release();
-        string[] silent = ["127.0.0.1:7402"];
-        var monitor = new VoterLinkMonitor(jobs, _ => Task.FromResult(silent));
         ClusterState state = RecordedCluster.Create().State;
+        Peer peer = state.Peers[RecordedCluster.Name(2)];
+        // A voter that is down misses both probes, and is reported once.
+        string[] silent = code == ProblemCodes.RaftLink ? [peer.RaftAddress] : [], closed = [new Uri(peer.ApiUrl).Authority];
+        var monitor = new VoterLinkMonitor(jobs, _ => Task.FromResult(silent), (addresses, _) => Task.FromResult(addresses.Intersect(closed)));
 
         Assert.Null(Round());
         Assert.Null(Round());
-        Assert.Contains("node2", Round()!.Message);
-        silent = [];
+        MemberProblem problem = Round()!;
+        Assert.Equal(code, problem.Code);
+        Assert.Contains("node2", problem.Message);
+        silent = closed = [];
         Assert.Null(Round());
 
         MemberProblem? Round()
@@ -31,7 +37,7 @@ public sealed class VoterLinkMonitorTests
             nowMs += 30_000;
             monitor.Look(state, RecordedCluster.Name(1), CancellationToken.None);
             Assert.True(ended.Wait(TimeSpan.FromMinutes(2)));
-            return monitor.Look(state, RecordedCluster.Name(1), CancellationToken.None);
+            return monitor.Look(state, RecordedCluster.Name(1), CancellationToken.None).Items.SingleOrDefault();
         }
     }
 }

@@ -34,7 +34,7 @@ public sealed class ConditionCatalogTests
         ("archive.gap", "ArchiveGap"), ("availability.no-eligible-member", "NoFailoverCandidate"),
         ("disk.trouble", "DiskTrouble"), ("lease.overdue", "NoPrimary"), ("primary.impaired", "PrimaryImpaired"),
         ("primary.stalled", "PrimaryStalled"), ("stall.", "PrimaryStalled"), ("quorum.lost", "NoQuorum"),
-        ("sync.blocked", "CommitsBlocked"),
+        ("sync.blocked", "CommitsBlocked"), ("path.none", "NoClientPath"),
     ];
 
     [Theory]

@@ -1,0 +1,33 @@
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Members;
+
+/// <summary>
+/// Remembers which of the applications' addresses each member has ever reached. Some firewalls and load balancers admit
+/// applications but no members, so only the failure of a path that has worked is evidence of an outage. The record is
+/// in the replicated state, and therefore survives restarts and failovers.
+/// </summary>
+public static class PathHistory
+{
+    /// <summary>Whether a failure that this member reports means that the path is broken.</summary>
+    public static bool HasWorked(ClusterState state, Member member, ClientPath path) => HasReached(member, path)
+        // All possible primaries share the network of the virtual IP, and a former primary could not try the address before.
+        || (path.Kind == PathKind.VirtualIp && MemberTags.Of(member.Report).FailoverPriority > 0
+            && state.Members.Values.Any(other => HasReached(other, path)));
+
+    /// <summary>The <see cref="Member.ReachedPaths"/> after a report. A path is forgotten when it leaves the configuration.</summary>
+    internal static string? After(ClusterState state, string? before, MemberReport report)
+    {
+        if (state.FeatureLevel < FeatureLevels.ClientPathsLevel || MemberTags.Of(report).Paths is not { } results) return before;
+        // An agent that replays the Raft log may not know every proxy yet.
+        IEnumerable<ClientPath> configured = results.Select(static one => one.Path)
+            .Where(static path => path.Kind is PathKind.VirtualIp or PathKind.Endpoint).Concat(ClientPath.OfProxies(state));
+        IEnumerable<string> reached = results.Where(static one => one.Outcome == PathOutcome.Works)
+            .Select(static one => one.Path.Key).Concat(before?.Split('\n') ?? []);
+        string keys = string.Join('\n', configured.Select(static path => path.Key).Intersect(reached));
+        return keys.Length == 0 ? null : keys;
+    }
+
+    private static bool HasReached(Member member, ClientPath path) => member.ReachedPaths?.Split('\n').Contains(path.Key) == true;
+}
