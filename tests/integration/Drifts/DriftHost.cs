@@ -30,7 +30,7 @@ internal sealed class DriftHost(string root, SetupNode node) : IDisposable
         await mounts.MountAsync(Made($"{Home}/volume"), Made($"{root}/tablespace"));
         await RunAsync("prepare_host", $"product {command} --no-start {string.Join(' ', node.WitnessOptions)} --port $PORT --bin-dir $BIN");
         node.Edit($$"""
-            { "postgresql": { "parameters": {
+            { "pooler": { "pause_timeout": 60, "resume_timeout": 120 }, "postgresql": { "parameters": {
                 "shared_buffers": "16MB", "shared_preload_libraries": "auto_explain", "unix_socket_directories": "{{Home}}/sockets",
                 "logging_collector": "on", "log_directory": "{{Home}}/log/postgresql", "ssl_ca_file": "{{Home}}/clients.crt"
             } } }

@@ -8,7 +8,7 @@ namespace Patroni.Raft.IntegrationTests.Drifts;
 /// <summary>Applies a group of drifts, judges the cluster's reaction, and leaves the cluster without problems.</summary>
 internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
 {
-    private const int PromiseMs = 60_000, UsualOutageMs = 20_000, BusyOutageMs = 90_000;
+    private const int PromiseMs = 60_000, OutagePromiseMs = 90_000, UsualOutageMs = 20_000, BusyOutageMs = 90_000;
     private static readonly string[] Events = ["restart", "switchover", "loss"];
     private readonly List<string> notes = [];
     private readonly Random random = new(cases[0].Seed);
@@ -36,6 +36,11 @@ internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
         foreach ((DriftHost host, string condition) in Steps("repaired")) await host.UntilAsync(condition);
         SpeedLimit.Check("the report or the repair", watch.ElapsedMilliseconds, PromiseMs);
 
+        // Whatever else is reported, applications either work or their outage is critical.
+        await Wait.UntilAsync("an application's login, or the report of its outage",
+            async () => await cluster.ReportsOutageAsync() || await cluster.ApplicationLogsInAsync());
+        SpeedLimit.Check("the login or the report of the outage", watch.ElapsedMilliseconds, OutagePromiseMs);
+
         // Only reported drifts share a group.
         Drift drift = cases[0].Drift;
         bool isReported = drift.Lines.Contains("reports");
@@ -52,6 +57,7 @@ internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
         }
         foreach ((DriftHost host, string step) in Steps("undo")) await host.RunAsync(step);
         DriftHost last = await cluster.WholeAsync(isGreen: true);
+        await Wait.UntilAsync("an application's login", cluster.ApplicationLogsInAsync);
         await last.UntilAsync("app 'TRUNCATE written'");
         return string.Join("; ", last == primary ? notes : notes.Append("another primary"));
     }
