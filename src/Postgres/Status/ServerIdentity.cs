@@ -30,8 +30,11 @@ public sealed class ServerIdentity
             {
                 string[] sockets = ListenersAt(address, local.Port);
                 if (sockets.Length == 0) return false;
+                string[] descriptors = DescriptorsOf(postmaster);
+                // A security module can list the links and hide their targets.
+                if (descriptors.Length == 0) return false;
                 // A postmaster that exits closes its sockets between the two readings.
-                if (!DescriptorsOf(postmaster).Intersect(sockets).Any()) return ListenersAt(address, local.Port).Intersect(sockets).Any();
+                if (!descriptors.Intersect(sockets).Any()) return ListenersAt(address, local.Port).Intersect(sockets).Any();
             }
             ownsAddress = postmaster;
             return false;
@@ -62,8 +65,8 @@ public sealed class ServerIdentity
         }
     }
 
-    private static string?[] DescriptorsOf(Postmaster postmaster) =>
-        [.. new DirectoryInfo($"/proc/{postmaster.Pid}/fd").EnumerateFileSystemInfos().Select(static link => link.LinkTarget)];
+    private static string[] DescriptorsOf(Postmaster postmaster) =>
+        [.. new DirectoryInfo($"/proc/{postmaster.Pid}/fd").EnumerateFileSystemInfos().Select(static link => link.LinkTarget).OfType<string>()];
 
     /// <summary>The sockets that would accept a connection. The kernel lists them before the connections, of which there can be many.</summary>
     private static string[] ListenersAt(IPAddress address, int port)
