@@ -8,10 +8,13 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <summary>An unbroken sequence of valid records on one timeline.</summary>
 internal sealed record WalRange(TimelineId Timeline, Lsn Start, Lsn End);
 
-/// <summary>Reads the WAL of a stopped data directory after a fork point, and counts its commits.</summary>
+/// <summary>Reads the WAL of a stopped data directory after a fork point, and counts the commits of clients.</summary>
 internal sealed class DiscardedWalScan(string dataDir, ControlData control)
 {
     private readonly LocalTimelines timelines = new(dataDir, control);
+
+    /// <summary>For each open transaction, whether the agent's message is its only record.</summary>
+    private readonly Dictionary<uint, bool> isOwn = [];
 
     internal List<WalRange> Ranges { get; } = [];
     internal long Commits { get; private set; }
@@ -81,7 +84,14 @@ internal sealed class DiscardedWalScan(string dataDir, ControlData control)
     private void Count(WalRecord record)
     {
         FirstChecksum ??= record.Checksum;
-        if (record.CommitUnixMs is not { } time) return;
+        if (record.Kind != WalRecordKind.TransactionEnd)
+        {
+            isOwn[record.Transaction] = record is { IsAgentMessage: true, Transaction: not 0 } && !isOwn.ContainsKey(record.Transaction);
+            return;
+        }
+        // A commit without another record counts, because its changes may precede the fork.
+        isOwn.Remove(record.Transaction, out bool isOwnCommit);
+        if (isOwnCommit || record.CommitUnixMs is not { } time) return;
         FirstCommitUnixMs = Commits++ == 0 ? time : Math.Min(FirstCommitUnixMs, time);
         LastCommitUnixMs = Math.Max(LastCommitUnixMs, time);
     }

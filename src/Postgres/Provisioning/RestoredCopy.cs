@@ -115,7 +115,8 @@ public sealed partial class RestoredCopy(PostgresSettings settings, string? scra
     {
         await using LocalServer server = LocalServer.Of(settings, null);
         if (await server.ScalarAsync("SHOW archive_mode", cancellation) == "off") return (null, null);
-        string? begin = await server.ScalarAsync("SELECT pg_catalog.clock_timestamp()::text FROM pg_catalog.txid_current()", cancellation);
+        string? begin = await server.ScalarAsync(
+            $"SELECT pg_catalog.clock_timestamp()::text FROM ({InstanceCommands.AdvanceWal}) AS own_commit", cancellation);
         Lsn end = Lsn.Parse((await server.ScalarAsync("SELECT pg_catalog.pg_switch_wal()::text", cancellation))!);
         // The last byte, because the end of a record may be the start of the next segment.
         string segment = (await server.ScalarAsync($"SELECT pg_catalog.pg_walfile_name('{new Lsn(end.Value - 1)}')", cancellation))!;

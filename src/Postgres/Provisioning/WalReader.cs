@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
@@ -15,6 +16,12 @@ internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, lon
 {
     /// <summary>What the record means for the end of a recovery.</summary>
     public WalRecordKind Kind { get; init; }
+
+    /// <summary>The ID of the record's transaction; 0 for none.</summary>
+    public uint Transaction { get; init; }
+
+    /// <summary>Whether <see cref="InstanceCommands.AdvanceWal"/> has written the record.</summary>
+    public bool IsAgentMessage { get; init; }
 }
 
 /// <summary>The records that matter for the end of a recovery.</summary>
@@ -43,7 +50,10 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     private const int ShutdownCheckpoint = 0x00, OnlineCheckpoint = 0x10;
     private const int Abort = 0x20, AbortPrepared = 0x40, BackupEnd = 0x50;
     private const int DatabaseManager = 4, TablespaceManager = 5, HeapManager = 10, InPlace = 0x70;
+    private const int MessageManager = 21, ShortDataHeader = 2, MessageHeader = 24;
     private const long PostgresEpochUnixMs = 946_684_800_000;
+
+    private static readonly byte[] AgentPrefix = Encoding.ASCII.GetBytes(InstanceCommands.MessagePrefix + "\0");
 
     // The record header, the optional origin and top-level transaction, and the start of the main data.
     private readonly byte[] head = new byte[64];
@@ -137,7 +147,18 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         return new(new(start), new(position), checksum,
             isCommit ? PostgresEpochUnixMs + FirstField() / 1000 : null,
             isCheckpoint ? new Lsn((ulong)FirstField()) : null)
-        { Kind = KindOf(manager, info) };
+        {
+            Kind = KindOf(manager, info),
+            Transaction = BitConverter.ToUInt32(head, 4),
+            IsAgentMessage = manager == MessageManager && HasOnlyAgentPrefix(length),
+        };
+    }
+
+    /// <summary>A logical message has a header (message.h), the prefix and the content. The agent's has no content.</summary>
+    private bool HasOnlyAgentPrefix(uint length)
+    {
+        const int prefixOffset = RecordHeader + ShortDataHeader + MessageHeader;
+        return length == prefixOffset + AgentPrefix.Length && head.AsSpan(prefixOffset).StartsWith(AgentPrefix);
     }
 
     private static WalRecordKind KindOf(int manager, int info) => manager switch

@@ -49,7 +49,10 @@ public sealed class InstanceCommands(PostgresSettings settings, StatusReader? st
     /// <summary>
     /// Writes and flushes a WAL record. The agent's sessions wait for no standby (<see cref="LocalServer"/>).
     /// </summary>
-    public const string AdvanceWal = "SELECT pg_catalog.pg_logical_emit_message(true, 'patroni.raft', '')";
+    public const string AdvanceWal = $"SELECT pg_catalog.pg_logical_emit_message(true, '{MessagePrefix}', '')";
+
+    /// <summary>Identifies the agent's own transactions in the WAL, so that they do not count as lost commits.</summary>
+    internal const string MessagePrefix = "patroni.raft";
 
     /// <summary>
     /// Before rules of pg_hba.conf are written that ask for SCRAM: sees to it that the agent's own users have passwords stored for it. Null when PostgreSQL

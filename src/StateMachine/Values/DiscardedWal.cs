@@ -5,7 +5,7 @@ namespace Patroni.Raft.StateMachine.Values;
 /// <param name="Timeline">The last timeline that the member and the leader have in common.</param>
 /// <param name="ForkLsn">Where the two histories separate; zero when that is unknown.</param>
 /// <param name="EndLsn">The end of the last valid record; zero when no record could be read.</param>
-/// <param name="Commits">The number of COMMIT and COMMIT_PREPARED records after the fork; -1 when unknown.</param>
+/// <param name="Commits">The number of COMMIT and COMMIT_PREPARED records after the fork, without the agent's own; -1 when unknown.</param>
 /// <param name="FirstCommitUnixMs">The earliest commit time that was read; 0 when there is none.</param>
 /// <param name="LastCommitUnixMs">The latest commit time that was read; 0 when there is none.</param>
 /// <param name="Directory">The directory that holds the copy; empty when there is no copy.</param>

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -28,19 +29,24 @@ public sealed class DiscardedWalTests
         await pair.Target.SqlAsync($"SELECT pg_logical_emit_message(true, 'big', repeat('x', {Segment + 1000}))");
         await pair.Target.SqlAsync("SELECT pg_replication_origin_create('origin')");
         await pair.Target.SqlAsync("SELECT pg_replication_origin_session_setup('origin'); CREATE TABLE wide (a text PRIMARY KEY, b text UNIQUE)");
+        // The agent's own commit does not count. A transaction that also changes data counts, even with the agent's message.
+        await pair.Target.SqlAsync(InstanceCommands.AdvanceWal + "::text");
+        await pair.Target.SqlAsync($"BEGIN; INSERT INTO lost VALUES (1); {InstanceCommands.AdvanceWal}::text; COMMIT");
+        await pair.Target.SqlAsync($"BEGIN; {InstanceCommands.AdvanceWal}::text; INSERT INTO lost VALUES (1); COMMIT");
+        await pair.Target.SqlAsync("SELECT pg_logical_emit_message(true, 'applications', '')::text");
         await pair.Target.StopAsync(StopMode.Immediate);
         long after = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
         DiscardedWalStore store = new(pair.Target.Settings);
 
         Assert.IsType<RewindResult.Failed>(await pair.RewindWithAsync("exit 1"));
         DiscardedWal saved = Assert.Single(store.Unreported());
-        Assert.Equal((new TimelineId(1), pair.Fork, 4L, ""), (saved.Timeline, saved.ForkLsn, saved.Commits, saved.Problem));
+        Assert.Equal((new TimelineId(1), pair.Fork, 7L, ""), (saved.Timeline, saved.ForkLsn, saved.Commits, saved.Problem));
         Assert.InRange(saved.FirstCommitUnixMs, before, saved.LastCommitUnixMs - 1);
         Assert.InRange(saved.LastCommitUnixMs, before, after);
 
         Assert.IsType<RewindResult.Done>(await pair.RewindAsync());
         Assert.Equal(saved, Assert.Single(store.Unreported()));
-        Assert.Equal(4, await CommitsShownAsync(saved));
+        Assert.Equal(8, await CommitsShownAsync(saved));
         store.MarkReported(saved);
         Assert.Empty(store.Unreported());
         store.Prune();
