@@ -15,7 +15,14 @@ public sealed record ExplainResponse(
     [Doc("Why no member could replace the leader automatically.")] WarningInfo? Problem = null,
     [Doc("What the loss of each site would leave. Absent unless the nodes are in several sites.")] IReadOnlyList<SiteLossInfo>? Sites = null,
     [Doc("The voters that have no `site`, while others have one.")] IReadOnlyList<string>? WithoutSite = null,
-    [Doc("What a leader outside of `preferred_site` waits for.")] string? SiteReturn = null);
+    [Doc("What a leader outside of `preferred_site` waits for.")] string? SiteReturn = null,
+    [Doc("Present if a failover survives fewer failures than the Raft quorum.")] FailoverLimitInfo? FailoverLimit = null);
+
+/// <summary>How many hosts can fail together.</summary>
+public sealed record FailoverLimitInfo(
+    [Doc("The failures after which a member can still be elected.")] int Failures,
+    [Doc("The failures that the Raft quorum survives.")] int QuorumFailures,
+    [Doc("How to make a failover survive as many.")] string Remedy);
 
 /// <summary>The expected result of losing one site.</summary>
 public sealed record SiteLossInfo(

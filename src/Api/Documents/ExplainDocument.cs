@@ -19,7 +19,7 @@ internal sealed class ExplainDocument(INode node)
 {
     private Told told = new([], []);
 
-    public ExplainResponse Build(StatusView view, DateTimeOffset time, long limit)
+    public ExplainResponse Build(StatusView view, DateTimeOffset time, long limit, bool withRequests)
     {
         ClusterState state = view.State;
         long? leaseAgeMs = LeaseAgeMs(view.Origin);
@@ -37,6 +37,7 @@ internal sealed class ExplainDocument(INode node)
             Takeover: [.. state.Members.Values.Where(member => member.Name != state.Leader)
                 .Select(member => InfoOf(state, member, isLeaderLost: now.Failover is not null))],
             Changes: [.. Stories(state.Events).Take((int)Math.Min(limit, int.MaxValue))
+                .Select(story => withRequests ? story : story with { Requests = null })
                 .Select(static story => JsonSerializer.SerializeToElement(story, StoryJson.Default.LeadershipStory))],
             LeaseAgeMs: leaseAgeMs,
             LastId: state.EventCount,
@@ -47,7 +48,15 @@ internal sealed class ExplainDocument(INode node)
             SiteReturn: SiteChoice.IsAway(state)
                 ? $"{state.Leader} is not in preferred_site {state.Settings.Sites.Preferred}: "
                     + (AutomaticSwitchover.WhyNoReturn(state, time.ToUnixTimeMilliseconds()) ?? "the return follows after preferred_site_delay")
-                : null);
+                : null,
+            FailoverLimit: LimitOf(state));
+    }
+
+    private static FailoverLimitInfo? LimitOf(ClusterState state)
+    {
+        int quorumFailures = (state.Peers.Values.Count(static peer => !peer.IsNonVoter) - 1) / 2;
+        FailoverLimit limit = FailoverLimit.Of(state);
+        return limit.HowToReach(quorumFailures) is { } remedy ? new(limit.Failures, quorumFailures, remedy) : null;
     }
 
     private static SiteLossInfo InfoOf(ClusterState state, SiteVerdict verdict) => new(

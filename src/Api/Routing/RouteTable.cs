@@ -236,7 +236,8 @@ internal static class RouteTable
             .About("Explain the current state, the failover candidates and the latest leader changes.")
             .Takes(Number("limit", "Number of leader changes, newest first. The default is 1."))
             .Returns<ExplainResponse>("The explanation. lease_age_ms is the time since the last renewal. While a renewal is late, "
-                + "now.failover has the expected candidate and in_ms, the time until the lease expires.")
+                + "now.failover has the expected candidate and in_ms, the time until the lease expires. "
+                + "A change has requests only for a client with write access.")
             .Returns(InvalidParameter),
     ];
 

@@ -29,35 +29,14 @@ public static class ConfigHistoryTable
             + "\n";
     }
 
-    /// <summary>Every value that differs, by its whole path.</summary>
-    public static IEnumerable<string> Changes(SettingMap before, SettingMap after)
-    {
-        var (old, now) = (Flat(before, ""), Flat(after, ""));
-        return old.Keys.Union(now.Keys).Order(StringComparer.Ordinal).Where(key => old.GetValueOrDefault(key) != now.GetValueOrDefault(key))
-            .Select(key => (old.GetValueOrDefault(key), now.GetValueOrDefault(key)) switch
-            {
-                (null, var added) => $"{key}: {added} (new)",
-                (var removed, null) => $"{key}: {removed} (removed)",
-                var (was, isNow) => $"{key}: {was} -> {isNow}",
-            });
-    }
-
-    private static Dictionary<string, string> Flat(SettingMap map, string path)
-    {
-        var values = new Dictionary<string, string>(StringComparer.Ordinal);
-        foreach (var entry in map.Entries)
+    private static IEnumerable<string> Changes(SettingMap before, SettingMap after) =>
+        from change in SettingChange.Between(before, after)
+        select change switch
         {
-            var key = path + entry.Key;
-            if (entry.Value is SettingMap { Entries.Length: > 0 } below)
-            {
-                foreach (var (name, value) in Flat(below, key + ".")) values[name] = value;
-            }
-            else
-            {
-                values[key] = YamlText.Flow(entry.Value).ReplaceLineEndings(" ");
-            }
-        }
+            { Before: null } => $"{change.Path}: {Text(change.After!)} (new)",
+            { After: null } => $"{change.Path}: {Text(change.Before)} (removed)",
+            _ => $"{change.Path}: {Text(change.Before)} -> {Text(change.After)}",
+        };
 
-        return values;
-    }
+    private static string Text(SettingValue value) => YamlText.Flow(value).ReplaceLineEndings(" ");
 }

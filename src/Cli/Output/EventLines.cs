@@ -11,14 +11,7 @@ public static class EventLines
     /// <summary>Time, number, sentence and rule, and who asked for it.</summary>
     public static string Text(EventRecord record) =>
         $"{TimeText.UtcWithMilliseconds(record.UnixMs)} #{record.Id} {EventSentences.Of(record.Event).ReplaceLineEndings(" ")} "
-            + $"[{record.Rule}]{(record.By is { } by ? Asked(by) : "")}";
-
-    private static string Asked(Requester by)
-    {
-        var user = by.Login.Length > 0 && by.User.Length > 0 ? $"{by.Login} ({by.User})" : by.Name.Length > 0 ? by.Name : "an unknown user";
-        return " requested by "
-            + $"{user}{(by.Address.Length > 0 ? $" from {by.Address}" : "")}{(by.Reason.Length > 0 ? $": {by.Reason.ReplaceLineEndings(" ")}" : "")}";
-    }
+            + $"[{record.Rule}]{(record.By is { } by ? $" requested by {by.Describe()}" : "")}";
 
     /// <summary>One JSON object, as <c>GET /events</c> has it.</summary>
     public static string Json(EventRecord record) => JsonSerializer.Serialize(record, StateJson.Told.EventRecord);

@@ -45,6 +45,8 @@ public static class StoryText
         text.Append(CultureInfo.InvariantCulture, $"{which}: {story.Headline}\n");
         text.Append(CultureInfo.InvariantCulture, $"{TimeText.Utc(Start(story))}{Ids(story)}\n");
         if (!story.Complete) text.Append("Earlier events of this change are no longer in the event log.\n");
+        Section(text, "\nRequests", (story.Requests ?? []).SelectMany(static request => (string[])
+            [$"{TimeText.Utc(request.UnixMs)}  {request.Sentence}", $"  requested by {request.By.Describe()}"]));
         Section(text, "\nWhat happened", Steps(story));
         if (!story.Candidates.IsEmpty || !story.Unanswered.IsEmpty) Candidates(text, story);
         if (story.Decision is { } decision) Section(text, $"\nWhy {story.To} was elected", Decision(story, decision));

@@ -3,7 +3,6 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Narrative;
-using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Watching;
 
@@ -29,8 +28,7 @@ internal sealed record QuorumSight(int Voters, int Up, bool IsLost, FailoverLimi
         sight.State.Peers.Values.Count(static peer => !peer.IsNonVoter),
         sight.State.Peers.Values.Count(peer => !peer.IsNonVoter && (sight.Answers(peer.Name.Value) ?? !IsAbsent(sight, peer.Name.Value))),
         sight.Now.Kind == nameof(SituationKind.NoQuorum),
-        new(sight.State.Settings,
-            sight.State.Peers.Values.Count(static peer => peer is { IsNonVoter: false, Kind: PeerKind.Data })));
+        FailoverLimit.Of(sight.State));
 
     private static bool IsAbsent(ClusterSight sight, string name) =>
         sight.View.All.Any(member => member.Name == name && ClusterView.AbsentSince(member) is not null);

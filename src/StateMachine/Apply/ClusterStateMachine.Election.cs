@@ -146,6 +146,7 @@ public static partial class ClusterStateMachine
                 AbandonedTimeline = commonEnd is null ? null : context.State.LatestPromotion!.Timeline,
                 WalSource = ElectionRules.WalSource(context.State, vacancy, winner),
                 ChecksWal = lease.ElectedWal is not null,
+                ConfirmedBy = ElectionRules.Confirmations(context.State, vacancy, winner),
             });
         NoteWinner(context, winner);
         ForgetConnections(context);

@@ -55,7 +55,11 @@ public static partial class ClusterStateMachine
         };
         KeepVersion(context, before);
         context.Record(rule, new ConfigChanged(context.Index,
-            Limits.Brief(context.State.FeatureLevel < FeatureLevels.AuditLevel ? change : WithoutPasswords(change))));
+            Limits.Brief(context.State.FeatureLevel < FeatureLevels.AuditLevel ? change : WithoutPasswords(change)))
+        {
+            Changes = context.State.FeatureLevel < FeatureLevels.ConfigChangesLevel ? null
+                : SettingChange.Summarize(before.Json, json),
+        });
         ChangeOrigin(context, followed);
         return context.Accept();
     }
@@ -83,25 +87,7 @@ public static partial class ClusterStateMachine
     {
         if (!json.Contains("password\"", StringComparison.Ordinal) || SettingJson.ParseObject(json, new List<ConfigurationProblem>()) is not { } map)
             return json;
-        return SettingJson.Write(Masked(map));
-
-        static SettingValue Masked(SettingValue value) => value switch
-        {
-            SettingMap map => map with
-            {
-                Entries =
-                [
-                    .. map.Entries.Select(static entry => entry with
-                    {
-                        Value = entry is { Key: "password" or "sslpassword", Value: SettingScalar secret }
-                            ? secret with { Text = "***", Kind = SettingScalarKind.Text }
-                            : Masked(entry.Value),
-                    }),
-                ],
-            },
-            SettingList list => list with { Items = [.. list.Items.Select(Masked)] },
-            _ => value,
-        };
+        return SettingJson.Write(SettingChange.WithoutPasswords(map));
     }
 
     /// <summary>Whether a command of the holder that moves no lifecycle is of the leadership in force; the refusal, or null.</summary>

@@ -154,18 +154,31 @@ public static class ElectionRules
         if (state.FeatureLevel >= FeatureLevels.SynchronousLevel && (HasShutdown(state, vacancy, stand) || Fitness.AcceptsDataLoss(state, stand.Node)))
             return null;
         if (WalGapRules.Closes(state, vacancy, stand)) return null;
-        int votes = 0;
-        foreach (Stand other in vacancy.Stands.Values)
-        {
-            if (other.Node == stand.Node
-                || other.Continuity is DataContinuity.Reverted or DataContinuity.Refilled or DataContinuity.Diverged) continue;
-            if (WalGapRules.OpenGapOf(state, other) is not null) continue;
-            if (!sync.Covers(other.Node, other.Incarnation)) continue;
-            if (SupersedingRules.Contains(state, stand, other) || (!stand.HasNoLaterWal && ContainsWalOf(stand, other))) votes++;
-        }
+        int votes = Confirming(state, vacancy, stand).Count();
         return votes >= sync.Quorum
             ? null
             : (VerdictRule.NoQuorum, Why.NoQuorum.Of(votes, sync.Quorum));
+    }
+
+    /// <summary>The other members of the synchronous set that have answered without being ahead of a candidate.</summary>
+    private static IEnumerable<Stand> Confirming(ClusterState state, Vacancy vacancy, Stand stand) =>
+        from other in vacancy.Stands.Values
+        where other.Node != stand.Node
+            && other.Continuity is not (DataContinuity.Reverted or DataContinuity.Refilled or DataContinuity.Diverged)
+            && WalGapRules.OpenGapOf(state, other) is null && state.Sync.Covers(other.Node, other.Incarnation)
+        where SupersedingRules.Contains(state, stand, other) || (!stand.HasNoLaterWal && ContainsWalOf(stand, other))
+        select other;
+
+    /// <summary>The value of <see cref="LeaderElected.ConfirmedBy"/>.</summary>
+    internal static ImmutableArray<NodeName>? Confirmations(ClusterState state, Vacancy vacancy, Stand winner)
+    {
+        if (state.FeatureLevel < FeatureLevels.EvidenceLevel || state.Sync.Leader is null) return null;
+        // An operator's acceptance of data loss is no evidence about the abandoned timeline.
+        if (SupersedingRules.Refusal(state with { Handover = null }, vacancy, winner) is not null) return null;
+        // On an earlier timeline, only the member's own WAL files show that it has confirmed nothing after the fork.
+        return [.. Confirming(state, vacancy, winner)
+            .Where(other => other.Timeline == winner.Timeline || other.HasNoLaterWal)
+            .Select(static other => other.Node)];
     }
 
     /// <summary>Whether a node has the shutdown checkpoint of a primary that stopped cleanly, hence everything: nobody need confirm it.</summary>

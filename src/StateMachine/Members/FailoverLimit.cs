@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Members;
 
@@ -10,6 +11,10 @@ namespace Patroni.Raft.StateMachine.Members;
 /// <param name="DataVoters">The number of voters with PostgreSQL.</param>
 public sealed record FailoverLimit(DynamicConfiguration Settings, int DataVoters)
 {
+    /// <summary>The limit of a cluster with its present voters.</summary>
+    public static FailoverLimit Of(ClusterState state) =>
+        new(state.Settings, state.Peers.Values.Count(static peer => peer is { IsNonVoter: false, Kind: PeerKind.Data }));
+
     /// <summary>The number of failures.</summary>
     public int Failures => Math.Max(0, Settings.SynchronousMode == SynchronousMode.Off || Settings.IsStandbyCluster
         ? DataVoters - 1

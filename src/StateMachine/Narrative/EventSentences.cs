@@ -50,7 +50,12 @@ public static class EventSentences
         StandbyPledged e =>
             $"{e.Node} lost contact with {e.Holder} and disconnected ({e.Pledged} of {e.Needed} synchronous standbys needed for a fast failover)",
         PledgesWithdrawn e => $"the fast failover was cancelled: {e.Node} reported that the primary (epoch {e.Epoch}) was still running",
-        ConfigChanged e => $"the dynamic configuration was changed to version {e.Version}: {e.Json}",
+        ConfigChanged e => $"the dynamic configuration was changed to version {e.Version}: " + e.Changes switch
+        {
+            null => e.Json,
+            [] => "no value differs",
+            { } changes => string.Join("; ", changes),
+        },
         HandoverRequested { Request: var r } => Requested(r),
         HandoverCleared e => $"the switchover or failover request was closed: {e.Reason}",
         RestartScheduled e => $"a restart of {e.Node} was scheduled for {e.Restart.AtText}",

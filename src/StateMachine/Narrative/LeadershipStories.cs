@@ -28,7 +28,9 @@ public static class LeadershipStories
             // A member may come back several failovers later. Its WAL belongs to the promotion that left it behind.
             if (record.Event is WalDiscarded discarded)
             {
-                (chapters.Find(chapter => chapter.ForksAt(discarded.Wal))
+                // An abandoned promotion has the same fork as the one that supersedes it.
+                List<StoryBuilder> forks = chapters.FindAll(chapter => chapter.ForksAt(discarded.Wal));
+                (forks.Find(chapter => !chapter.WasFollowedBy(discarded.Node)) ?? forks.LastOrDefault()
                     ?? chapters.TakeLast(1).FirstOrDefault(chapter => chapter.MayHaveLeft(discarded.Wal)))?.Add(discarded);
                 continue;
             }
@@ -60,12 +62,18 @@ internal sealed class StoryContext
     private readonly Dictionary<NodeName, Incarnation> data = [];
     private readonly SortedSet<NodeName> members = [];
     private readonly Dictionary<NodeName, long> stoppingMs = [];
+    private readonly Dictionary<NodeName, EventRecord> fences = [];
+    private EventRecord? operation;
+    private long stepIndex;
 
     /// <summary>Nodes with PostgreSQL that the events named, without those that were removed.</summary>
     public IEnumerable<NodeName> Members => members;
 
     /// <summary>The pending request of an operator.</summary>
     public EventRecord? Request { get; private set; }
+
+    /// <summary>The start of the operation that has made <see cref="Request"/>, or null.</summary>
+    public EventRecord? RequestingOperation { get; private set; }
 
     /// <summary>The latest major upgrade and its Raft log index, or null.</summary>
     public (UpgradeCommitted Event, long Index)? Upgrade { get; private set; }
@@ -91,6 +99,12 @@ internal sealed class StoryContext
 
     /// <summary>When a node stopped reporting, unless it reported since.</summary>
     public EventRecord? SilenceOf(NodeName node) => silent.GetValueOrDefault(node);
+
+    /// <summary>The latest manual fence of a node, or null.</summary>
+    public EventRecord? FenceOf(NodeName node) => fences.GetValueOrDefault(node);
+
+    /// <summary>The start of the operation whose step is in the same Raft log entry as an event, or null.</summary>
+    public EventRecord? OperationOf(EventRecord record) => record.Index == stepIndex ? operation : null;
 
     /// <summary>The life of a node's data that it last reported.</summary>
     public Incarnation DataOf(NodeName node) => data.GetValueOrDefault(node);
@@ -127,7 +141,16 @@ internal sealed class StoryContext
                 members.UnionWith(e.Candidates.Select(static verdict => verdict.Node));
                 break;
             case HandoverRequested:
-                Request = record;
+                (Request, RequestingOperation) = (record, OperationOf(record));
+                break;
+            case OperationStarted:
+                (operation, stepIndex) = (record, record.Index);
+                break;
+            case OperationAdvanced or OperationEnded:
+                stepIndex = record.Index;
+                break;
+            case NodeModeSet { Mode: NodeMode.Fence } e:
+                fences[e.Node] = record;
                 break;
             case HandoverCleared:
                 Request = null;

@@ -56,7 +56,17 @@ public sealed record LeadershipStory
     public ImmutableArray<FollowerReturn> Followers { get; init; } = [];
     /// <summary>What happened, in order.</summary>
     public ImmutableArray<StoryStep> Steps { get; init; } = [];
+    /// <summary>The operators' requests that led to the new leader; null if there is none, or the reader may not see them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<StoryRequest>? Requests { get; init; }
 }
+
+/// <summary>An entry of the audit log that belongs to a leader change.</summary>
+/// <param name="UnixMs">When.</param>
+/// <param name="Id">The event.</param>
+/// <param name="Sentence">What was requested.</param>
+/// <param name="By">The requester and the reason.</param>
+public sealed record StoryRequest(long UnixMs, long Id, string Sentence, Requester By);
 
 /// <summary>One line of the story.</summary>
 /// <param name="UnixMs">When.</param>

@@ -11,6 +11,7 @@ internal sealed class StoryBuilder
     private readonly SortedDictionary<NodeName, FollowerReturn> followers = [];
     private readonly Dictionary<NodeName, Incarnation> data = [];
     private readonly List<WalDiscarded> discarded = [];
+    private readonly List<EventRecord> requests = [];
     private readonly EventRecord? request;
     private readonly EventRecord? fenceRecord;
     private readonly bool wasFencedBefore;
@@ -49,6 +50,9 @@ internal sealed class StoryBuilder
         }
         if (first.Event is VacancyOpened { Reason: VacancyReason.Switchover or VacancyReason.Failover } or VacancyOpened { Candidate: not null })
             request = before.Request;
+        Attribute(request is not null ? before.RequestingOperation ?? request
+            : first.Event is VacancyOpened { Reason: VacancyReason.Fenced, FormerHolder: { } fenced } ? before.FenceOf(fenced)
+            : before.OperationOf(first));
         upgrade = before.Upgrade is { } committed && committed.Index == first.Index ? committed.Event : null;
         primaryLost = first.Event is VacancyOpened vacancy ? before.LossAfter(first, vacancy) : before.PrimaryLost;
         if (first.Event is VacancyOpened opened) Open(before, first, opened);
@@ -157,6 +161,9 @@ internal sealed class StoryBuilder
 
     public bool ForksAt(DiscardedWal wal) => promotion?.ParentTimeline == wal.Timeline && promotion.ForkLsn == wal.ForkLsn;
 
+    /// <summary>Whether a member has written or streamed the timeline of this promotion.</summary>
+    public bool WasFollowedBy(NodeName node) => node == promotion?.Node || followers.GetValueOrDefault(node)?.StreamingUnixMs is not null;
+
     /// <summary>WAL that forks from this promotion's own timeline was written later, by a member that was promoted by hand.</summary>
     public bool MayHaveLeft(DiscardedWal wal) => promotion is null || wal.Timeline != promotion.Timeline;
 
@@ -204,7 +211,20 @@ internal sealed class StoryBuilder
         _ => "",
     };
 
-    private void Tell(EventRecord record) => steps.Add(new(record.UnixMs, record.Id, record.Rule, EventSentences.Of(record.Event)));
+    private void Tell(EventRecord record)
+    {
+        steps.Add(new(record.UnixMs, record.Id, record.Rule, EventSentences.Of(record.Event)));
+        if (record != request) Attribute(record);
+    }
+
+    /// <summary>All events of a Raft log entry have the same requester. The first event describes the request.</summary>
+    private void Attribute(EventRecord? record)
+    {
+        if (record?.By is null || requests.Exists(known => known.Index == record.Index)) return;
+        // The steps of an operation carry the requester of its start.
+        if (requests.Exists(known => known.Event is OperationStarted && known.By == record.By)) return;
+        requests.Add(record);
+    }
 
     public LeadershipStory Build(int ago)
     {
@@ -239,6 +259,8 @@ internal sealed class StoryBuilder
             Former = Former is { } former ? Fate(former) : null,
             Followers = [.. followers.Values.Where(follower => follower.Node != Former)],
             Steps = AllSteps(),
+            Requests = requests.Count == 0 ? null
+                : [.. requests.Select(static one => new StoryRequest(one.UnixMs, one.Id, EventSentences.Of(one.Event), one.By!))],
         };
     }
 

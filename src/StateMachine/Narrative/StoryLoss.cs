@@ -84,12 +84,18 @@ internal static class StoryLoss
         WalGapFound? closed = isNewGroup || set.Leader is null || vanished.Length > 0 ? null
             : loss.Gaps.LastOrDefault(found =>
                 found.Gap is { Elected.IsPromised: true, MayHaveCommitted: false } && had >= found.Gap.Elected.End.Lsn);
-        if ((closed is not null || (counted.Contains(elected.Winner) && elected.Winner != set.Leader)) && !mayLackOwnWal)
+        // The election records confirmations for an abandoned timeline only if the winner has no record of that timeline.
+        bool isAbandonedSafely = elected is { AbandonedTimeline: not null, ConfirmedBy: not null }
+            && !isReverted && !isRefilled && closed is null && vanished.Length == 0;
+        if ((closed is not null || (counted.Contains(elected.Winner) && elected.Winner != set.Leader))
+            && (!mayLackOwnWal || isAbandonedSafely))
         {
             (bool areEnough, string answers) = closed is null
                 ? Answers(set.Quorum, [.. counted.Where(node => loss.Gaps.All(found => found.Node != node))], elected)
                 : (true, $" {elected.Winner} had all WAL with which {closed.Node} was elected before.");
             if (areEnough && elected.ChecksWal && promotion is null) return NotPromoted(loss);
+            if (areEnough && isAbandonedSafely)
+                answers += $" No commit was confirmed on timeline {elected.AbandonedTimeline}, which the cluster has abandoned.";
             return new(areEnough ? LossKind.NothingAcknowledged : LossKind.Possible, missing, opening.LastLeaderLsn, had, unseen, areEnough
                 ? $"No confirmed commit was lost: {elected.Winner} had every commit that was confirmed by the synchronous standbys "
                     + $"({Standbys(set)}).{answers}{Behind(missing, loss, had)} {Unconfirmed}{Restarted(elected)}"
@@ -201,10 +207,11 @@ internal static class StoryLoss
         if (quorum == 0) return (true, "");
         NodeName[] others = [.. counted.Where(node => node != elected.Winner)];
         CandidateVerdict? won = elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner);
-        // Of another timeline the event does not tell whether the winner has it all.
+        // Without recorded confirmations, the event proves something only about members on the winner's timeline.
         string[] answers = [.. elected.Candidates
             .Where(verdict => others.Contains(verdict.Node) && verdict.EndOfWal.IsValid)
-            .Where(verdict => verdict.Timeline == won?.Timeline && verdict.EndOfWal <= won.EndOfWal)
+            .Where(verdict => elected.ConfirmedBy?.Contains(verdict.Node)
+                ?? (verdict.Timeline == won?.Timeline && verdict.EndOfWal <= won.EndOfWal))
             .Select(static verdict => $"{verdict.Node} (WAL up to {verdict.EndOfWal})")];
         return (answers.Length >= quorum, $" Quorum mode needed {quorum} of {EventSentences.Names(others)} to confirm having no newer WAL. "
             + $"Confirmed by: {(answers.Length == 0 ? "no member" : string.Join(", ", answers))}.");

@@ -181,6 +181,13 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool ChecksWal { get; init; }
 
+    /// <summary>
+    /// The other members of the synchronous set that have shown that they have no acknowledged commit which the winner lacks.
+    /// Left out in asynchronous mode, below feature level 10, and if the winner abandons a timeline without such evidence.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<NodeName>? ConfirmedBy { get; init; }
+
     /// <summary>Registered nodes with data that had not answered, by name.</summary>
     public ImmutableArray<NodeName> Unanswered { get; init; } = [];
 }
@@ -268,7 +275,12 @@ public sealed record PledgesWithdrawn(NodeName Node, Epoch Epoch) : ClusterEvent
 /// <summary>The dynamic configuration changed.</summary>
 /// <param name="Version">Its version now.</param>
 /// <param name="Json">The change (patch or whole).</param>
-public sealed record ConfigChanged(long Version, string Json) : ClusterEvent;
+public sealed record ConfigChanged(long Version, string Json) : ClusterEvent
+{
+    /// <summary>One line for each changed key, with its new value. Left out below feature level 10.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<string>? Changes { get; init; }
+}
 /// <summary>A switchover or failover was requested.</summary>
 /// <param name="Request">The request.</param>
 public sealed record HandoverRequested(HandoverRequest Request) : ClusterEvent;

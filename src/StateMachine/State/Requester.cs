@@ -17,6 +17,13 @@ public sealed record Requester(string User, string Login, string Address, string
     /// <summary>The name that people know: several share one user of the API.</summary>
     [JsonIgnore] public string Name => Login.Length > 0 ? Login : User;
 
+    /// <summary>The user, the address and the reason, on one line.</summary>
+    public string Describe()
+    {
+        string user = Login.Length > 0 && User.Length > 0 ? $"{Login} ({User})" : Name.Length > 0 ? Name : "an unknown user";
+        return user + (Address.Length > 0 ? $" from {Address}" : "") + (Reason.Length > 0 ? $": {Reason.ReplaceLineEndings(" ")}" : "");
+    }
+
     /// <summary>The same with no more text than the state may keep.</summary>
     internal Requester Bounded => new(Cut(User), Cut(Login), Cut(Address), Limits.Brief(Reason));
 

@@ -119,6 +119,9 @@ public static class FeatureLevels
     /// <summary>The feature level from which the log remembers damaged backups, also after a change of the repository's options.</summary>
     public const int BackupFindingsLevel = 10;
 
+    /// <summary>The feature level from which the event of a configuration change lists the changed keys.</summary>
+    public const int ConfigChangesLevel = 10;
+
     /// <summary>
     /// The feature level from which the primary checks who confirms commits, and a winner checks its WAL files.
     /// </summary>

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.Postgres.Status;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
@@ -58,16 +59,45 @@ public sealed class LostNewPrimaryTests
         await RejoinsAsync(cluster, lost, rows: 100);
     });
 
+    [Fact]
+    public Task In_quorum_mode_explain_reports_no_loss() => TestCluster.RunAsync(Options, async cluster =>
+    {
+        await cluster.ConfigureAsync("""{"synchronous_mode": "quorum", "synchronous_mode_strict": true}""");
+        await Wait.UntilAsync("two quorum standbys", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/quorum"))).Length == 2);
+        await (await cluster.PrimaryAsync()).SqlAsync("CREATE TABLE rows AS SELECT generate_series(1, 100) AS id");
+        TestNode lost = await cluster.ReplicaAsync();
+        await RefuseReplicationAsync(cluster, lost);
+        // In strict mode, a switchover to such a member can be refused.
+        await cluster.CommandAsync("failover", "--candidate", lost.Name, "--force");
+        await Wait.UntilAsync($"{lost.Name} to be the primary", lost.IsPrimaryAsync);
+        await lost.SqlAsync($"SET synchronous_commit = local; {InstanceCommands.AdvanceWal}::text");
+
+        lost.Crash();
+
+        await cluster.OtherPrimaryAsync(lost);
+        await RejoinsAsync(cluster, lost, rows: 100);
+        TestNode primary = await cluster.PrimaryAsync();
+        await primary.EventTimeAsync(0, "wal_discarded");
+        JsonNode change = await cluster.LastChangeAsync(primary);
+        Assert.Equal(("NothingAcknowledged", 0), ((string?)change["loss"]!["kind"], (int?)change["discarded"]![0]!["wal"]!["commits"]));
+        Assert.Contains("timeline 2, which the cluster has abandoned", (string?)change["loss"]!["sentence"], StringComparison.Ordinal);
+    });
+
     /// <summary>Switches over to a member that refuses replication connections.</summary>
     private static async Task PromoteAloneAsync(TestCluster cluster, TestNode candidate)
+    {
+        await RefuseReplicationAsync(cluster, candidate);
+        await (await cluster.PrimaryAsync()).AskForSwitchoverAsync(candidate, Wait.Seconds);
+        await Wait.UntilAsync($"{candidate.Name} to be the primary", candidate.IsPrimaryAsync);
+    }
+
+    private static async Task RefuseReplicationAsync(TestCluster cluster, TestNode candidate)
     {
         cluster.Document["nodes"]![candidate.Name]!["postgresql"]!["pg_hba"] = new JsonArray("local all all trust", "host all all 127.0.0.1/32 scram-sha-256");
         cluster.WriteFile();
         await Rest.SendAsync(HttpMethod.Post, candidate.ApiUrl + "/reload");
         await Wait.UntilAsync("the new pg_hba.conf", async () =>
             await candidate.TrySqlAsync("SELECT count(*) FROM pg_hba_file_rules WHERE database = '{replication}'") is 0L);
-        await (await cluster.PrimaryAsync()).AskForSwitchoverAsync(candidate, Wait.Seconds);
-        await Wait.UntilAsync($"{candidate.Name} to be the primary", candidate.IsPrimaryAsync);
     }
 
     private static async Task RejoinsAsync(TestCluster cluster, TestNode lost, long rows)

@@ -74,6 +74,20 @@ public sealed class AuditEndpointTests
     }
 
     [Fact]
+    public async Task Only_an_administrator_learns_from_explain_who_requested_a_failover()
+    {
+        await using ApiFixture api = await StartAsync();
+        api.Node.Cluster.ClockMs += 60_000;
+        api.Node.Do(new ExpireLeader(api.Node.Cluster.Lease.Epoch, api.Node.Cluster.Lease.LastRenewalIndex, false));
+        api.Node.Do(new RequestHandover(HandoverKind.Failover, null, new("node1"), null, null), new("admin", "ann@desk", "", "ours alone"));
+
+        Assert.Contains("ours alone", (await api.SendAsync("GET", "/explain", null, Admin)).Text);
+        (int status, string text) = await api.SendAsync("GET", "/explain");
+        Assert.Equal((200, true), (status, text.Contains("a failover to node1 was requested")));
+        Assert.DoesNotMatch("ours alone|ann@desk", text);
+    }
+
+    [Fact]
     public async Task Former_configurations_can_be_read_with_their_authors()
     {
         await using ApiFixture api = await StartAsync();

@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Xunit;
@@ -102,6 +103,59 @@ public sealed class LostNewPrimaryTests
         Assert.Equal("b", cluster.State.Leader?.Value);
     }
 
+    /// <summary>Without a reading of its files, "a" may have confirmed WAL of timeline 2 that it has not replayed.</summary>
+    [Theory]
+    [InlineData(true, LossKind.NothingAcknowledged)]
+    [InlineData(false, LossKind.Possible)]
+    public void Explain_counts_a_standby_on_the_parent_timeline_only_with_evidence(bool hasNoLaterWal, LossKind expected)
+    {
+        TestCluster cluster = Vacated(standbys: 2, quorum: 1);
+        cluster.Accept(cluster.Stand("a", 2000) with { HasNoLaterWal = hasNoLaterWal });
+        cluster.Accept(cluster.Stand("b", 3000, timeline: 2, history: TestCluster.Fork(1, 2000)));
+        cluster.Promote(timeline: 3, parent: 2, fork: 3000);
+        Assert.Equal(expected, Loss(cluster).Kind);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Explain_reports_no_loss_if_the_abandoned_timeline_had_no_confirmed_commit(int quorum)
+    {
+        TestCluster cluster = Vacated(standbys: 2, quorum);
+        foreach (string name in Names[..2]) cluster.Accept(cluster.Stand(name, 2000) with { HasNoLaterWal = true });
+        Assert.Equal(LossKind.NotApplicable, Loss(cluster).Kind);
+        PromoteFromParent(cluster);
+        Assert.Equal(LossKind.NothingAcknowledged, Loss(cluster).Kind);
+        Assert.Contains("timeline 2", Loss(cluster).Sentence);
+    }
+
+    [Theory]
+    [InlineData(0, false, true)]
+    [InlineData(1, false, true)]
+    [InlineData(1, true, false)]
+    public void Explain_admits_a_loss_if_an_operator_abandons_the_timeline_without_evidence(int quorum, bool ofWinner, bool ofOther)
+    {
+        TestCluster cluster = Vacated(standbys: 2, quorum);
+        cluster.Accept(cluster.Stand("a", 2000) with { HasNoLaterWal = ofOther });
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null) { AcceptsDataLoss = true });
+        cluster.Accept(cluster.Stand("b", 2000) with { HasNoLaterWal = ofWinner });
+        PromoteFromParent(cluster);
+        Assert.Equal(("b", LossKind.Possible), (cluster.State.Leader?.Value, Loss(cluster).Kind));
+    }
+
+    /// <summary>Both promotions fork at 2000. The first has left WAL of "a" behind, and the second the WAL of "p".</summary>
+    [Fact]
+    public void Explain_shows_discarded_WAL_in_the_change_that_left_it_behind()
+    {
+        TestCluster cluster = Vacated(standbys: 2, quorum: 1);
+        foreach (string name in Names[..2]) cluster.Accept(cluster.Stand(name, name == "a" ? 1950u : 2000) with { HasNoLaterWal = true });
+        PromoteFromParent(cluster);
+        foreach (string name in (string[])["p", "a"])
+            cluster.Accept(new ReportDiscardedWal(new(name), new(1, new(1), new(2000), new(2500), 1, 1, 1, "", "", "")));
+        Assert.Equal(["p", "a"],
+            LeadershipStories.Tell(cluster.State.Events).Take(2).Select(static story => Assert.Single(story.Discarded).Node.Value));
+    }
+
     /// <summary>A second copy of the partial file would differ, and the archive would refuse it for ever.</summary>
     [Fact]
     public void A_winner_archives_no_partial_segment_after_an_unrecorded_promotion()
@@ -120,6 +174,15 @@ public sealed class LostNewPrimaryTests
         Assert.Null(PartialOfWinner("b"));
         Assert.Equal("000000010000000000000003", PartialOfWinner("c"));
     }
+
+    private static void PromoteFromParent(TestCluster cluster)
+    {
+        cluster.Renew(0);
+        cluster.Accept(new ReportPromoted(cluster.Lease.Epoch, cluster.Lease.Holder, new(3), new(1), new(2000))
+        { History = [TestCluster.Fork(1, 2000)] });
+    }
+
+    private static LossVerdict Loss(TestCluster cluster) => LeadershipStories.Tell(cluster.State.Events)[0].Loss;
 
     private static TestCluster Vacated(int standbys, int quorum)
     {

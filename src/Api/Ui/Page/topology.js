@@ -123,23 +123,12 @@ function quorumOf(seen) {
 }
 
 function showQuorum(seen) {
-  const { voters, needed, up, spare, lost } = quorumOf(seen);
+  const { voters, needed, up, spare, lost } = quorumOf(seen), limit = seen.explain.failover_limit;
   show(byId('quorum'),
     el(`div.votes${lost ? '.bad' : spare === 0 || up < voters.length ? '.warn' : ''}`, { role: 'img', 'aria-label': `${up} of ${voters.length} voters report, ${needed} are needed` },
       voters.map((voter, i) => [el(`span${voter.up && !lost ? '.up' : ''}`, { title: `${voter.name} ${voter.up ? 'reports' : 'is absent'}` }, voter.name), i + 1 === needed && el('i')])),
     el('p', null, el('strong', null, lost ? 'No quorum: no failover is possible.' : spare > 0 ? `The quorum survives ${spare} more ${spare > 1 ? 'failures' : 'failure'}.` : 'One more failure loses the quorum.'),
       el('span.dim', null, ` ${up} of ${voters.length} reporting, ${needed} needed`)),
-    !lost && failoverLimit(seen.state, spare));
-}
-
-// A failover needs a standby with every acknowledged commit, and may therefore survive fewer failures than the quorum.
-function failoverLimit({ sync, peers }, spare) {
-  const copies = Object.values(peers).filter(peer => peer.voter !== false && peer.kind !== 'witness').length;
-  const standbys = sync.sync_standby?.split(',').length ?? 0;
-  const failures = sync.leader ? standbys - sync.quorum : copies - 1;
-  // The set is smaller than the setting while a standby is missing.
-  const remedy = spare >= copies ? 'add a node with PostgreSQL'
-    : `set synchronous_node_count to ${spare}, and keep that many standbys streaming`;
-  return spare > 1 && failures < spare && el('p', null,
-    `A failover survives ${failures} ${failures === 1 ? 'failure' : 'failures'}. To tolerate ${spare}, ${remedy}.`);
+    !lost && !!limit && limit.failures < spare && el('p', null,
+      `A failover survives ${limit.failures} ${limit.failures === 1 ? 'failure' : 'failures'}. To tolerate ${limit.quorum_failures}, ${limit.remedy}.`));
 }
