@@ -74,8 +74,8 @@ public static class ConnectionRules
         yield return MemberProblem.Of(ProblemCodes.ForeignConnection,
             Describe(ConnectionVerdict.Foreign, static (name, client) =>
             $"another server or tool replicates with application_name {name}, so {name} cannot be a synchronous standby "
-            + $"(connected with this name: {client}); stop the client that is not {name}, "
-            + "or give it another application_name and slot"));
+            + $"(connected with this name: {client}); on the host with that address, 'sudo ss -tnp' shows the process behind "
+            + $"the port; stop the client that is not {name}, or give it another application_name and slot"));
         yield return MemberProblem.Of(ProblemCodes.UncheckedConnection,
             Describe(ConnectionVerdict.Uncheckable, static (name, client) =>
             $"the connection from {client} confirms commits as {name}, but the agent of {name} has not shown that {name} "
