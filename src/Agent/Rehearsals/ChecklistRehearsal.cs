@@ -10,9 +10,6 @@ namespace Patroni.Raft.Agent.Rehearsals;
 /// <summary>Runs <c>doctor</c>'s checks of the server, and gives a code to each finding that endangers a failover or a restore.</summary>
 internal static class ChecklistRehearsal
 {
-    private static readonly (string Name, string Code)[] Durability =
-        [("fsync", ProblemCodes.Durability), ("full_page_writes", ProblemCodes.FullPageWrites)];
-
     public static IEnumerable<RehearsalFailure?> Run(PostgresSettings settings, ServerInventory server)
     {
         var installed = new Installation(Path.GetDirectoryName(settings.Binary("postgres")) ?? "", server.Version / 10_000, 0);
@@ -32,11 +29,7 @@ internal static class ChecklistRehearsal
                 _ => null,
             };
         }
-        foreach ((string name, string code) in Durability.Where(one => server.Settings[one.Name] == "off"))
-        {
-            yield return new(code, $"{name} is off, so a crash can corrupt the data; turn it on where "
-                + "'patroni-raft show-config --effective' shows it");
-        }
+        foreach ((string code, string message) in NodeChecklist.OfDurability(server)) yield return new(code, message);
         if (settings.UsePgRewind && server.Settings["data_checksums"] == "off" && server.Settings["wal_log_hints"] == "off")
             yield return new(ProblemCodes.RewindUnusable, $"pg_rewind would fail on this member, because {RewindTrial.NoHints}");
     }

@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.StateMachine.State;
 using static Patroni.Raft.Agent.Setup.Finding;
 
 namespace Patroni.Raft.Agent.Setup;
@@ -10,6 +11,9 @@ public static class NodeChecklist
 {
     private const int LowestFreePercent = 10;
     private const UnixFileMode ForOthers = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.GroupWrite;
+
+    private static readonly (string Name, string Code)[] DurabilitySettings =
+        [("fsync", ProblemCodes.Durability), ("full_page_writes", ProblemCodes.FullPageWrites)];
 
     /// <summary>Checks the agent's machine and configuration. Reads the disks, so it can block.</summary>
     public static IEnumerable<Finding> OfMachine(NodeConfiguration node)
@@ -44,7 +48,7 @@ public static class NodeChecklist
         bool IsOn(string name) => server.Settings[name] != "off";
 
         yield return Of("durability", "fsync and full_page_writes are on", Failed,
-            IsOn("fsync") && IsOn("full_page_writes") ? null : "fsync or full_page_writes is off, so a crash can corrupt the data; turn both on");
+            OfDurability(server) is [_, ..] risks ? string.Join("; ", risks.Select(static risk => risk.Message)) : null);
         yield return Of("checksums", "data checksums are on, and no page has failed them", Warning, server.DamagedDatabases is [_, ..] damaged
             ? $"pages of {string.Join(", ", damaged)} have failed their checksums; check the disk, and re-clone this member with 'patroni-raft reinit CLUSTER MEMBER' "
                 + "(switch over first if it is the leader)"
@@ -58,6 +62,15 @@ public static class NodeChecklist
             : server.Md5Roles > 0 ? $"{server.Md5Roles} roles have MD5 passwords; set them again with password_encryption = scram-sha-256"
             : null);
     }
+
+    /// <summary>One problem for each setting that lets a crash corrupt the data.</summary>
+    internal static MemberProblem[] OfDurability(ServerInventory server) =>
+    [
+        .. from setting in DurabilitySettings
+           where server.Settings[setting.Name] == "off"
+           select new MemberProblem(setting.Code, $"{setting.Name} is off, so a crash can corrupt the data; turn it on where "
+               + "'patroni-raft show-config --effective' shows it"),
+    ];
 
     internal static Finding OfStorage(string directory)
     {

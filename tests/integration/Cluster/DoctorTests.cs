@@ -112,7 +112,7 @@ public sealed class DoctorTests
             """);
         await ExpectAsync(cluster, "warning checksums postgres", "failed durability full_page_writes", "warning failover-settings full_page_writes",
             "warning data-loss hasty", "failed extensions missing", "failed locales xx_XX");
-        foreach (string code in (string[])["data.checksums", "data.unreadable", "postgres.durability", "postgres.installation"])
+        foreach (string code in (string[])["data.checksums", "data.unreadable", "postgres.full-page-writes", "postgres.installation"])
             await GatedArchive.ReportsAsync(primary, code);
 
         string rules = Path.Combine(primary.DataDirectory, "pg_hba.conf"), original = await File.ReadAllTextAsync(rules);
