@@ -59,11 +59,15 @@ public sealed partial class BackupManager
     private NodeName Self => configuration.Current.Name;
 
     /// <summary>For <c>doctor</c>: why this member could not restore from the archive, or null.</summary>
-    public async Task<string?> CheckAsync(CancellationToken cancellation) =>
-        await AuditForDoctorAsync(cancellation) is { } gap
-            ? $"{gap}; the primary takes a full backup, which 'patroni-raft backup list' shows"
-        : isPrimary() ? await ArchiveAudit.WhyNotFetchedAsync(Repositories.Settings, FetchLimit, cancellation)
-        : null;
+    public async Task<(string? Problem, bool ArchivesNothing)> CheckAsync(CancellationToken cancellation)
+    {
+        if (await AuditForDoctorAsync(cancellation) is { } gap)
+            return ($"{gap}; the primary takes a full backup, which 'patroni-raft backup list' shows", false);
+        if (!isPrimary()) return (null, false);
+        return await ArchiveAudit.ArchivesAsync(Repositories.Settings, cancellation)
+            ? (await ArchiveAudit.WhyNotFetchedAsync(Repositories.Settings, FetchLimit, cancellation), false)
+            : ("no WAL is archived, so there is no point-in-time recovery; run 'patroni-raft backup setup'", true);
+    }
 
     /// <summary>For <c>backup list</c>: computes the whole recovery window again.</summary>
     /// <exception cref="IOException">This member is not the primary, or the repository cannot be read.</exception>

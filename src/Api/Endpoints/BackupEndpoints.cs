@@ -81,7 +81,11 @@ internal static class BackupEndpoints
 
     private static async Task<RepositoryResponse> StepAsync(BackupManager backups, RepositoryRequest request, CancellationToken cancellation)
     {
-        if (request.Step == "check") return new(await backups.CheckAsync(cancellation));
+        if (request.Step == "check")
+        {
+            (string? problem, bool archivesNothing) = await backups.CheckAsync(cancellation);
+            return new(problem, ArchivesNothing: archivesNothing ? true : null);
+        }
         if (request.Step == "expire")
         {
             ExpiryResult result = await backups.ExpireAsync(new(request.Keep, request.ReleaseClean == true, request.Backup), cancellation);

@@ -39,11 +39,27 @@ internal sealed class BackupClient(ApiClient api)
     }
 
     /// <summary>Runs a step on one member. A missing response becomes a problem.</summary>
-    public async Task<RepositoryResponse> StepAsync(Uri member, RepositoryRequest request, TimeSpan limit, CancellationToken cancellation)
+    public async Task<RepositoryResponse> StepAsync(Uri member, RepositoryRequest request, TimeSpan limit, CancellationToken cancellation) =>
+        await ResultAsync(member, request, limit, await SendAsync(member, request, limit, cancellation), cancellation);
+
+    /// <summary>Checks the archive from one member. The result is null if this command may not ask the member.</summary>
+    public async Task<(RepositoryResponse? Result, string? Denial)> CheckAsync(Uri member, TimeSpan limit, CancellationToken cancellation)
     {
-        (ApiAnswer? answer, string failure) = await api.TrySendAsync(member, HttpMethod.Post, "/raft/repository", ApiJson.ToTree(request), limit, cancellation);
-        if (answer is not null) return answer.As<RepositoryResponse>() ?? new(answer.Unexpected().Message);
-        return new(await api.TryGetAsync(member, "/liveness", cancellation) is null ? $"{failure} Start this node, or remove it from the cluster"
+        RepositoryRequest request = new("check");
+        NodeReply reply = await SendAsync(member, request, limit, cancellation);
+        return (reply.Denial is null ? await ResultAsync(member, request, limit, reply, cancellation) : null, reply.Denial);
+    }
+
+    private Task<NodeReply> SendAsync(Uri member, RepositoryRequest request, TimeSpan limit, CancellationToken cancellation) =>
+        api.TrySendAsync(member, HttpMethod.Post, "/raft/repository", ApiJson.ToTree(request), limit, cancellation);
+
+    private async Task<RepositoryResponse> ResultAsync(
+        Uri member, RepositoryRequest request, TimeSpan limit, NodeReply reply, CancellationToken cancellation)
+    {
+        if (reply.Access != NodeAccess.Down) return reply.As<RepositoryResponse>() ?? new(reply.Cause);
+        // Only the setup needs the other members too. The remaining steps must not advise the removal of a member.
+        string advice = request.Step is "write" or "read" ? " Start this node, or remove it from the cluster" : "";
+        return new(await api.TryGetAsync(member, "/liveness", cancellation) is null ? reply.Failure + advice
             : $"the repository did not respond within {limit.TotalSeconds} s; " + (request.Step == "list"
                 ? "the primary's first reading of a large repository takes minutes, so repeat the command, "
                     + "and otherwise check the mount or the server"

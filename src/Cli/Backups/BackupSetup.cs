@@ -109,7 +109,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
     {
         bool[] runs = await Task.WhenAll(members.Select(async member => member.Name == view.Leader!.Name
             || (view.Members.Any(known => known.Name == member.Name && known.State is "running" or "streaming" or "in archive recovery")
-                && await cluster.Api.TryGetAsync(member.Api, "/liveness", cancellation) is not null)));
+                && (await cluster.Api.AskAsync(member.Api, "/liveness", cancellation)).Access != NodeAccess.Down)));
         return [.. members.Where((_, index) => !runs[index]).Select(static member => member.Name)];
     }
 

@@ -51,9 +51,11 @@ internal static class ClusterChecks
         if (now.Kind == nameof(SituationKind.Led) && leader.State == "running")
             return new(1, $"{name} is the leader");
         // Who lost the group goes on leading until its lease ends, or longer in failsafe mode, and knows it itself.
-        return await AnswersAsync(context, ClusterView.Api(leader), "/leader") == true
+        var reply = ClusterView.Api(leader) is { } api ? await context.Cluster.Api.AskAsync(api, "/leader", context.Stop) : null;
+        return reply?.Answer?.IsSuccess == true
             ? new(1, $"{name} reports that it is the leader, but the other nodes cannot confirm this")
-            : new(0, $"{name} holds the lease, and PostgreSQL is {leader.State}: {now.Headline}");
+            : new(0, $"{name} holds the lease, and PostgreSQL is {leader.State}: {now.Headline}"
+                + (reply?.Denial is { } denial ? $"; {name} was not checked: {denial}" : ""));
     }
 
     private static async Task<Finding> HasQuorumAsync(CheckContext context)
@@ -148,6 +150,8 @@ internal static class ClusterChecks
         var members = await SlotSurvey.TakeAsync(context.Cluster, view, context.Stop);
         var silent = members.Where(static member => member.Slots is null).Select(static member => member.Member).ToList();
         var unknown = silent.Count > 0 ? $"no slot information from {string.Join(", ", silent)}" : "";
+        // The line has room for one cause, and the members usually have the same.
+        if (members.FirstOrDefault(static member => member.Reply is not null) is { Reply: { } failed }) unknown += $": {failed.Cause}";
         if (silent.Count == members.Length) throw new CliException(silent.Count > 0 ? unknown : "the cluster has no members");
         var slots = members
             .SelectMany(
@@ -163,8 +167,8 @@ internal static class ClusterChecks
     private static async Task<Finding> IsPendingRestartAsync(CheckContext context)
     {
         var (name, api) = await NodeAsync(context);
-        var status = await context.Cluster.Api.TryReadAsync<StatusResponse>(api, "/patroni", context.Stop)
-            ?? throw new CliException($"{name} does not respond");
+        var reply = await context.Cluster.Api.AskAsync(api, "/patroni", context.Stop);
+        var status = reply.As<StatusResponse>() ?? throw NoResult(name, reply);
         return status.PendingRestart != true
             ? new(0, $"{name} has no pending restart")
             : new(1, $"{name} needs a restart for {string.Join(", ", status.PendingRestartReason?.Keys ?? [])}");
@@ -173,13 +177,15 @@ internal static class ClusterChecks
     private static async Task<Finding> IsAsync(CheckContext context, string path, string what, bool mustAnswer = true)
     {
         var (name, api) = await NodeAsync(context);
-        return await AnswersAsync(context, api, path) switch
-        {
-            true => new(1, $"{name} {what}"),
-            null when mustAnswer => throw new CliException($"{name} does not respond"),
-            _ => new(0, $"{name} {what.Replace("is ", "is not ", StringComparison.Ordinal)}"),
-        };
+        var reply = await context.Cluster.Api.AskAsync(api, path, context.Stop);
+        if (reply.Denial is not null || (reply.Answer is null && mustAnswer)) throw NoResult(name, reply);
+        return reply.Answer?.IsSuccess == true
+            ? new(1, $"{name} {what}")
+            : new(0, $"{name} {what.Replace("is ", "is not ", StringComparison.Ordinal)}");
     }
+
+    private static CliException NoResult(string name, NodeReply reply) =>
+        new($"{name} {(reply.Access == NodeAccess.Down ? "does not respond" : "was not checked")}: {reply.Cause}");
 
     /// <summary>The member that was named, else the node that was given first: on a node, that node.</summary>
     private static async Task<(string Name, Uri Api)> NodeAsync(CheckContext context)
@@ -193,9 +199,6 @@ internal static class ClusterChecks
             ? (name, api)
             : throw new CliException($"there is no member {name}");
     }
-
-    private static async Task<bool?> AnswersAsync(CheckContext context, Uri? api, string path) =>
-        api is null ? null : (await context.Cluster.Api.TryGetAsync(api, path, context.Stop))?.IsSuccess;
 
     private static IEnumerable<ClusterMember> Replicas(ClusterView view) =>
         view.All.Where(static member => !ClusterView.IsLeader(member));

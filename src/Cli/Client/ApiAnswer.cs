@@ -19,6 +19,9 @@ public sealed record ApiAnswer(int Status, string Body, string? ETag = null)
     /// <summary>2xx.</summary>
     public bool IsSuccess => Status is >= 200 and < 300;
 
+    /// <summary>The method of the request.</summary>
+    public HttpMethod Method { get; init; } = HttpMethod.Get;
+
     /// <summary>The URL that was requested.</summary>
     public Uri? Url { get; init; }
 

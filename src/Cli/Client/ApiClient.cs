@@ -127,45 +127,22 @@ public sealed class ApiClient : IDisposable
         return SendAsync(node, HttpMethod.Get, path, null, loadsRoots ? HandshakeTimeout : ReadTimeout, cancellation);
     }
 
-    /// <summary>Reads from one node; <c>null</c> when it cannot be reached.</summary>
-    public async Task<ApiAnswer?> TryGetAsync(Uri node, string path, CancellationToken cancellation)
-    {
-        try
-        {
-            return await GetFromAsync(node, path, cancellation);
-        }
-        catch (Exception e) when (e is HttpRequestException or TimeoutException)
-        {
-            return null;
-        }
-    }
+    /// <summary>Reads from one node.</summary>
+    public Task<NodeReply> AskAsync(Uri node, string path, CancellationToken cancellation) =>
+        ReplyAsync(node, GetFromAsync(node, path, cancellation));
 
-    /// <summary>Reads a path for which the node logs in to a server first; <c>null</c> when the node cannot be reached.</summary>
-    public async Task<ApiAnswer?> TryGetSlowAsync(Uri node, string path, CancellationToken cancellation)
-    {
-        try
-        {
-            return await SendPatientlyAsync(node, HttpMethod.Get, path, null, ReadTimeout, cancellation);
-        }
-        catch (Exception e) when (e is HttpRequestException or TimeoutException)
-        {
-            return null;
-        }
-    }
+    /// <summary>Reads a path for which the node logs in to a server first.</summary>
+    public Task<NodeReply> AskSlowAsync(Uri node, string path, CancellationToken cancellation) =>
+        ReplyAsync(node, SendPatientlyAsync(node, HttpMethod.Get, path, null, ReadTimeout, cancellation));
 
-    /// <summary>Sends a request that may be repeated to one node. Returns the cause if no response arrives in time.</summary>
-    public async Task<(ApiAnswer? Answer, string Failure)> TrySendAsync(
-        Uri node, HttpMethod method, string path, SettingValue? body, TimeSpan limit, CancellationToken cancellation)
-    {
-        try
-        {
-            return (await SendAsync(node, method, path, body, limit, cancellation), "");
-        }
-        catch (Exception e) when (e is HttpRequestException or TimeoutException)
-        {
-            return (null, RequestFailure.Of(node, e));
-        }
-    }
+    /// <summary>Reads from one node, for a caller that does not report a failure; <c>null</c> without a response.</summary>
+    public async Task<ApiAnswer?> TryGetAsync(Uri node, string path, CancellationToken cancellation) =>
+        (await AskAsync(node, path, cancellation)).Answer;
+
+    /// <summary>Sends a request that may be repeated to one node.</summary>
+    public Task<NodeReply> TrySendAsync(
+        Uri node, HttpMethod method, string path, SettingValue? body, TimeSpan limit, CancellationToken cancellation) =>
+        ReplyAsync(node, SendAsync(node, method, path, body, limit, cancellation));
 
     /// <summary>Reads a record from one node; <c>null</c> when there is no node, no response, or another response.</summary>
     public async Task<T?> TryReadAsync<T>(Uri? node, string path, CancellationToken cancellation) where T : class =>
@@ -265,6 +242,18 @@ public sealed class ApiClient : IDisposable
     /// <inheritdoc/>
     public void Dispose() => http.Dispose();
 
+    private static async Task<NodeReply> ReplyAsync(Uri node, Task<ApiAnswer> sending)
+    {
+        try
+        {
+            return new(await sending, "");
+        }
+        catch (Exception e) when (e is HttpRequestException or TimeoutException)
+        {
+            return NodeReply.Of(node, e);
+        }
+    }
+
     // The kernel of a running host accepts a connection at once. The TLS handshake can take seconds if either side is busy.
     private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
     {
@@ -360,6 +349,7 @@ public sealed class ApiClient : IDisposable
             {
                 Notes = answer.Headers.TryGetValues("Raft-Note", out var notes) ? [.. notes] : [],
                 Code = LegacyReplyCodes.Of(answer, text),
+                Method = method,
                 Url = request.RequestUri,
             };
         }

@@ -65,8 +65,14 @@ public sealed class ClusterClient : IDisposable
     }
 
     /// <summary>The status of a member; <c>null</c> when there is no member, or the member does not respond.</summary>
-    public Task<StatusResponse?> StatusAsync(ClusterMember? member, CancellationToken cancellation) =>
-        Api.TryReadAsync<StatusResponse>(member is null ? null : ClusterView.Api(member), "/patroni", cancellation);
+    public async Task<StatusResponse?> StatusAsync(ClusterMember? member, CancellationToken cancellation) =>
+        member is null ? null : (await AskStatusAsync(member, cancellation)).As<StatusResponse>();
+
+    /// <summary>Asks a member for its status, for a caller that reports why there is none.</summary>
+    public async Task<NodeReply> AskStatusAsync(ClusterMember member, CancellationToken cancellation) =>
+        ClusterView.Api(member) is { } node
+            ? await Api.AskAsync(node, "/patroni", cancellation)
+            : new(null, $"{member.Name} has no REST API address. Set restapi.connect_address on that member.");
 
     /// <summary>The dynamic configuration.</summary>
     /// <exception cref="CliException">There is none yet.</exception>

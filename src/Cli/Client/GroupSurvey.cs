@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Security.Authentication;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Narrative;
 
@@ -61,15 +60,8 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
     private static async Task<SurveyedVoter> AskAsync(ApiClient api, SurveyedVoter member, CancellationToken cancellation)
     {
         if (member.Api is not { } url) return member;
-        try
-        {
-            return member with { Status = (await api.GetFromAsync(url, "/patroni", cancellation)).As<StatusResponse>()?.Raft };
-        }
-        catch (Exception error) when (error is HttpRequestException or TimeoutException)
-        {
-            // An agent that shows a certificate is running. The obstacle is on this machine.
-            return member with { NotChecked = error.InnerException is AuthenticationException ? RequestFailure.Of(url, error) : null };
-        }
+        NodeReply reply = await api.AskAsync(url, "/patroni", cancellation);
+        return member with { Status = reply.As<StatusResponse>()?.Raft, NotChecked = reply.Denial };
     }
 }
 
@@ -86,6 +78,9 @@ public sealed record SurveyedVoter(string Name, string Address, Uri? Api, bool H
 
     /// <summary>Why this command cannot ask the node, although the node accepts connections. Null otherwise.</summary>
     public string? NotChecked { get; init; }
+
+    /// <summary>Whether its agent is known to run.</summary>
+    public bool Runs => Status is not null || NotChecked is not null;
 
     /// <summary>Whether it knows a leader of the group.</summary>
     public bool SeesLeader => Status?.Leader?.Value is { Length: > 0 };

@@ -34,7 +34,7 @@ internal static class RequestFailure
     /// <summary>A response with the wrong status or content.</summary>
     public static string Of(ApiAnswer answer)
     {
-        var request = $"GET {answer.Url?.GetLeftPart(UriPartial.Path)}";
+        var request = $"{answer.Method} {answer.Url?.GetLeftPart(UriPartial.Path)}";
         if (answer.IsSuccess) return $"{request} did not return the expected JSON. {PortAdvice}";
         var body = answer.Body.Trim().TrimEnd('.').ReplaceLineEndings(" ");
         // An HTML page of a proxy or another server would fill the terminal.
@@ -57,7 +57,8 @@ internal static class RequestFailure
         ErrorText.TlsFailure.Expired =>
             $"The TLS certificate of {address} is expired or not yet valid. Renew the certificate, or correct the clock.",
         ErrorText.TlsFailure.Untrusted =>
-            $"The TLS certificate of {address} is not trusted. Set ctl.cacert to the CA certificate that signed it.",
+            $"The TLS certificate of {address} is not trusted. Set ctl.cacert to the CA certificate that signed it. "
+                + "For managed TLS, 'patroni-raft tls show' on a member prints that certificate.",
         _ => $"The TLS connection to {address} failed: {ErrorText.Of(cause)}. "
             + "If the node requires a client certificate, check ctl.certfile and ctl.keyfile.",
     };

@@ -34,10 +34,16 @@ public sealed record SiteStatus(string Name, string SystemIdentifier, string Fol
 
     /// <summary>Asks a node; null when it does not answer, or is of a version that does not know it.</summary>
     public static async Task<SiteStatus?> OfAsync(ClusterClient cluster, ClusterMember? member, CancellationToken cancellation) =>
-        member is not null && ClusterView.Api(member) is { } api
-        && (await cluster.Api.TryGetSlowAsync(api, "/site", cancellation))?.As<SiteResponse>() is { Follows.Length: > 0 } site
-            ? From(site)
-            : null;
+        (await AskAsync(cluster, member, cancellation)).Site;
+
+    /// <summary>The same, with the <see cref="NodeReply.Denial"/>.</summary>
+    public static async Task<(SiteStatus? Site, string? Denial)> AskAsync(
+        ClusterClient cluster, ClusterMember? member, CancellationToken cancellation)
+    {
+        if (member is null || ClusterView.Api(member) is not { } api) return default;
+        NodeReply reply = await cluster.Api.AskSlowAsync(api, "/site", cancellation);
+        return (reply.As<SiteResponse>() is { Follows.Length: > 0 } site ? From(site) : null, reply.Denial);
+    }
 
     private static SiteStatus From(SiteResponse site) => new(
         site.Name, site.DatabaseSystemIdentifier ?? "", site.Follows, site.Timeline ?? 0, At(site.Position), site.Token,

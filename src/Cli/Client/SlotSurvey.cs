@@ -13,6 +13,9 @@ public sealed record MemberSlots(string Member, Uri Api, IReadOnlyList<SlotInfo>
     /// <summary>Since when the member does not report, so that nobody asked it; null for one that does.</summary>
     public string? AbsentSince { get; init; }
 
+    /// <summary>The reply of a member that was asked; it tells why <see cref="Slots"/> is null.</summary>
+    public NodeReply? Reply { get; init; }
+
     /// <summary>The slots as the member sent them, including keys that this version does not know.</summary>
     public SettingValue? AsSent { get; init; }
 }
@@ -32,10 +35,10 @@ public static class SlotSurvey
 
         async Task<MemberSlots> ReadAsync(string name, Uri api)
         {
-            var answer = await cluster.Api.TryGetAsync(api, "/slots", cancellation);
-            return answer?.As<SlotsResponse>() is { } response
-                ? new(name, api, response.Slots) { AsSent = (answer.Json as SettingMap)?["slots"] }
-                : new(name, api, null);
+            var reply = await cluster.Api.AskAsync(api, "/slots", cancellation);
+            return reply.As<SlotsResponse>() is { } response
+                ? new(name, api, response.Slots) { AsSent = (reply.Answer!.Json as SettingMap)?["slots"] }
+                : new(name, api, null) { Reply = reply };
         }
     }
 
@@ -48,11 +51,15 @@ public static class SlotSurvey
     /// <param name="candidates">Who may take over.</param>
     public static ImmutableArray<string> LostFeeds(ImmutableArray<MemberSlots> slots, string leader, IReadOnlyCollection<string> candidates)
     {
-        var told = slots.FirstOrDefault(m => m.Member == leader)?.Slots;
+        var primary = slots.FirstOrDefault(m => m.Member == leader);
+        var told = primary?.Slots;
+        var unasked = primary?.Reply?.Denial is { } denial
+            ? $"logical replication slots were not checked, because this command cannot ask {leader}: {denial}"
+            : $"{leader} did not report its slots, so logical replication slots were not checked";
         var feeds = told?.Where(s => s.Type == "logical") ?? [];
         return
         [
-            .. told is null ? [$"{leader} did not report its slots, so logical replication slots were not checked"] : Array.Empty<string>(),
+            .. told is null ? [unasked] : Array.Empty<string>(),
             .. from feed in feeds
                let lacking = slots.Where(m => candidates.Contains(m.Member) && m.Slots is { } own
                    && !own.Any(s => s.Name == feed.Name && s.Type == "logical"))

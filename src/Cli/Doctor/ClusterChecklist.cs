@@ -4,7 +4,6 @@ using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
@@ -16,8 +15,14 @@ namespace Patroni.Raft.Cli.Doctor;
 /// <summary>The items of the production checklist that concern the cluster as a whole.</summary>
 internal static class ClusterChecklist
 {
+    /// <summary>Runs the checks that need no further request.</summary>
+    /// <param name="view">The cluster.</param>
+    /// <param name="nodes">All nodes, including witnesses.</param>
+    /// <param name="settings">The dynamic configuration.</param>
+    /// <param name="conditions">The conditions.</param>
+    /// <param name="inspection">What the nodes have answered.</param>
     public static IEnumerable<Finding> Run(
-        ClusterView view, IReadOnlyList<NodeAddresses> nodes, DynamicConfiguration settings, WarningInfo? noCandidate, IReadOnlyList<Finding> inspected)
+        ClusterView view, IReadOnlyList<NodeAddresses> nodes, DynamicConfiguration settings, ConditionChecks conditions, Inspection inspection)
     {
         yield return Of("leader", $"{view.Leader?.Name} is the leader", Failed,
             view.HasNoQuorum ? "the Raft group has no quorum; run 'patroni-raft raft status'"
@@ -25,42 +30,26 @@ internal static class ClusterChecklist
             : null);
         foreach (ClusterMember member in view.All)
         {
-            string problems = string.Join("; ", ClusterView.Problems(member)
-                .Where(static problem => problem.Code != ProblemCodes.Collation && !BackupHealth.IsBackupCode(problem.Code))
-                .Select(static problem => $"{problem.Message} [{problem.Code}]"));
-            bool serves = member.State is "streaming" or "in archive recovery" || (member.State == "running" && ClusterView.IsLeader(member));
-            bool isReserve = ClusterView.Problems(member).Any(static problem => problem.Code == "upgrade.reserve");
-            string status = serves || isReserve || member.Raft is { Maintenance: not null } or { Fence: not null } or { Job: not null } ? Warning : Failed;
-            string? problem = problems.Length > 0 ? problems
-                : serves ? null
-                : $"the state is '{member.State}', and the member does not replicate; run 'patroni-raft explain'";
-            yield return Of("health", "PostgreSQL serves in its role", status, problem) with { Node = member.Name };
-            yield return OfCollations(view, member) with { Node = member.Name };
+            yield return OfHealth(member, conditions) with { Node = member.Name };
+            yield return OfCollations(member, conditions) with { Node = member.Name };
         }
 
-        IReadOnlyList<WarningInfo> warnings = view.Document.Raft?.Warnings ?? [];
         NodeAddresses[] voters = [.. nodes.Where(static node => node.Voter)];
-        string[] down = [.. voters.Select(static voter => voter.Name)
-            .Where(name => inspected.Any(finding => finding is { Check: "agent", Status: Failed } && finding.Node == name))];
-        var limit = new FailoverLimit(settings, voters.Count(voter => view.All.Any(member => member.Name == voter.Name)));
-        yield return Of("fault-tolerance", VoterArithmetic.Describe(voters.Length, limit), Warning,
-            warnings.FirstOrDefault(static warning => warning.Code == FaultTolerance.Code)?.Message
+        string[] down = [.. voters.Select(static voter => voter.Name).Intersect(inspection.Down)];
+        var limit = new FailoverLimit(settings, voters.Count(static voter => !voter.Witness));
+        yield return Of(ConditionChecks.Tolerance, VoterArithmetic.Describe(voters.Length, limit), Warning,
+            conditions[ConditionChecks.Tolerance].FirstOrDefault()?.Text
             ?? (down.Length > 0 ? $"only {voters.Length - down.Length} of {voters.Length} voters respond; see the check 'agent' for {string.Join(", ", down)}" : null)
             ?? (voters.Length % 2 == 0 ? $"{voters.Length} voters tolerate no more failures than {voters.Length - 1}; use an odd number" : null));
-        Finding[] insecure =
-        [
-            .. from warning in warnings
-               where warning.Code != FaultTolerance.Code
-               from member in warning.Members
-               select new Finding("security", Warning, $"{warning.Message} [{warning.Code}]", member),
-        ];
-        foreach (Finding finding in insecure.DefaultIfEmpty(new("security", Ok, "no member reports an insecure setting"))) yield return finding;
+        Finding secure = new(ConditionChecks.Security, Ok, "no member reports an insecure setting");
+        foreach (Finding finding in conditions.Warnings(ConditionChecks.Security).DefaultIfEmpty(secure)) yield return finding;
+        Condition? noCandidate = conditions[ConditionChecks.Failover].FirstOrDefault();
         // An operator who pauses the cluster, or tags every replica, has turned automatic failover off on purpose.
         string? turnedOff = view.IsPaused ? "the cluster is paused, so there is no automatic failover; run 'patroni-raft resume'"
             : view.Members.Length > 1 && view.Members.All(static member => ClusterView.IsLeader(member) || ClusterView.NoFailover(member))
                 ? "every replica has the tag nofailover, so none can be promoted"
             : null;
-        yield return Of("failover", $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s",
+        yield return Of(ConditionChecks.Failover, $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s",
             turnedOff is null && noCandidate?.Code == Takeover.NoEligibleMemberCode ? Failed : Warning,
             noCandidate is null ? turnedOff : $"{turnedOff ?? noCandidate.Message} [{noCandidate.Code}]");
         // Not a warning, because the node's own files may have the settings, and scripts for 0.4.0 expect none.
@@ -68,24 +57,10 @@ internal static class ClusterChecklist
             : "auto_tune is off, so only your own settings tune PostgreSQL; to derive the rest from each machine, run "
                 + "'patroni-raft edit-config -s auto_tune=true' and 'patroni-raft restart --rolling --pending'");
         // Agents of earlier versions do not test pg_rewind.
-        if (inspected.Any(static finding => finding.Check == FailureChecklist.Rejoining)) yield break;
+        if (inspection.Findings.Any(static finding => finding.Check == FailureChecklist.Rejoining)) yield break;
         yield return Of(FailureChecklist.Rejoining, "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null
             : "use_pg_rewind is off in the dynamic configuration, so a diverged old primary cannot rejoin by itself");
     }
-
-    /// <summary>One finding for each condition that has no check of its own.</summary>
-    public static IEnumerable<Finding> OfOtherConditions(ClusterView view) =>
-        from condition in view.OtherConditions
-        let isChecked = condition.Status == ConditionStatus.Problem
-        where condition.Source == ConditionSource.Member ? isChecked || condition.Code != ProblemCodes.Collation
-            : condition.Source == ConditionSource.Cluster && !HasOwnCheck(condition.Code)
-        let node = condition.Members is [var member, ..] ? member.Value : null
-        select new Finding(isChecked ? "health" : "rehearsals", Warning, condition.Text, node)
-        { Checked = isChecked ? null : false };
-
-    private static bool HasOwnCheck(string code) => BackupHealth.IsBackupCode(code) || code
-        is Takeover.NoCandidateCode or Takeover.NoEligibleMemberCode or ProblemCodes.SharedHost or ProblemCodes.SiteLoss
-        or ProblemCodes.SettingsDiffer or ProblemCodes.NotWaiting;
 
     /// <summary>The problems with which a confirmation does not prove that a failover keeps the commit.</summary>
     private static readonly string[] RisksToCommits =
@@ -94,25 +69,35 @@ internal static class ClusterChecklist
         ProblemCodes.PartialRestore,
     ];
 
-    /// <summary>Judges the leader's <c>pg_stat_replication</c> and <c>synchronous_commit</c>. The status is null if the leader does not answer.</summary>
-    public static Finding OfDataLoss(DynamicConfiguration settings, StatusResponse? leader,
-        IEnumerable<Condition> conditions)
+    /// <summary>Whether a failover would keep every commit. The reply is null if there is no leader.</summary>
+    public static IEnumerable<Finding> OfDataLoss(DynamicConfiguration settings, NodeReply? reply, ConditionChecks conditions)
     {
+        Finding[] risks = [.. conditions.Warnings(ConditionChecks.DataLoss)];
+        Finding confirmations = OfConfirmations(settings, reply, conditions);
+        return confirmations.Status == Ok && risks.Length > 0 ? risks : [confirmations, .. risks];
+    }
+
+    /// <summary>Judges the leader's <c>pg_stat_replication</c>.</summary>
+    private static Finding OfConfirmations(DynamicConfiguration settings, NodeReply? reply, ConditionChecks conditions)
+    {
+        StatusResponse? leader = reply?.As<StatusResponse>();
         if (settings.SynchronousMode != SynchronousMode.Off && leader?.Role == "standby_leader")
-            return new("data-loss", Ok, "a standby cluster accepts no commits; synchronous replication starts with its promotion");
+            return new(ConditionChecks.DataLoss, Ok, "a standby cluster accepts no commits; synchronous replication starts with its promotion");
         if (settings.SynchronousMode != SynchronousMode.Off && leader is null)
-            return NotChecked("data-loss", "no leader responds; run 'patroni-raft explain'");
+        {
+            return NotChecked(ConditionChecks.DataLoss, reply?.Denial is { } denial
+                ? $"this command cannot ask the leader: {denial}"
+                : "no leader responds; run 'patroni-raft explain'");
+        }
         SyncProgressInfo sync = leader?.Raft?.Sync ?? new();
         int confirming = Math.Min(sync.Confirmed, leader?.Replication?.Count(static row => row is { State: "streaming", SyncState: "sync" or "quorum" }) ?? 0);
-        return Of("data-loss", "a synchronous standby confirms commits", Warning,
+        return Of(ConditionChecks.DataLoss, "a synchronous standby confirms commits", Warning,
             settings.SynchronousMode == SynchronousMode.Off ? "replication is asynchronous, so a failover can lose commits; see docs/synchronous.md"
             : confirming < settings.SynchronousNodeCount
                 ? $"only {confirming} of {settings.SynchronousNodeCount} required synchronous standbys confirm commits; "
                     + "'patroni-raft list' shows the state and the tags of the replicas"
             : sync.DegradedSince is not null ? "the synchronous standbys are connected, but stalled or no longer eligible; run 'patroni-raft list'"
-            : sync.NotWaiting is [_, ..] exempt
-                ? $"synchronous_commit is off or local for {string.Join("; ", exempt)}, so a failover can lose these commits; set it to on"
-            : DescribeRisks(conditions));
+            : DescribeRisks(conditions[ConditionChecks.Health]));
     }
 
     private static string? DescribeRisks(IEnumerable<Condition> conditions)
@@ -127,29 +112,43 @@ internal static class ClusterChecklist
             : $"confirmed commits are at risk because of {string.Join(" and ", risks)}; run 'patroni-raft list' for details";
     }
 
-    /// <summary>Compares the addresses to which the voters' host names resolve on this machine.</summary>
+    /// <summary>Compares the addresses to which the voters' host names resolve on this machine. The agents compare only the names.</summary>
     public static async Task<Finding> OfPlacementAsync(IEnumerable<NodeAddresses> nodes, CancellationToken cancellation)
     {
         (string Name, string[] Hosts)[] voters = await Task.WhenAll(nodes.Where(static node => node.Voter)
             .Select(async node => (node.Name, await ResolveAsync(node.RaftAddress[..node.RaftAddress.LastIndexOf(':')], cancellation))));
-        return Of("placement", "each voter has its own address", Warning,
+        return Of(ConditionChecks.Placement, "each voter has its own address", Warning,
             FaultTolerance.SharedHost(from voter in voters from host in voter.Hosts.Distinct() select (voter.Name, host))?.Describe());
     }
 
-    /// <summary>One finding for each site. A cluster in one site has none.</summary>
-    public static IEnumerable<Finding> OfSites(ExplainResponse? explained)
+    /// <summary>What the loss of each site would leave. A cluster in one site has none.</summary>
+    public static IEnumerable<Finding> OfSites(ExplainResponse? explained, ConditionChecks conditions)
     {
         foreach (SiteLossInfo site in explained?.Sites ?? [])
-            yield return Of("site-loss", site.Message, Warning, site.Survives ? null : $"{site.Message} [{ProblemCodes.SiteLoss}]");
+            if (site.Survives) yield return new(ConditionChecks.SiteLoss, Ok, site.Message);
+        foreach (Finding finding in conditions.Warnings(ConditionChecks.SiteLoss)) yield return finding;
         if (explained?.WithoutSite is { } unplaced)
-            yield return new("site-loss", Warning, $"the answers assume that {string.Join(", ", unplaced)} would survive; set 'site' there");
+            yield return new(ConditionChecks.SiteLoss, Warning, $"the answers assume that {string.Join(", ", unplaced)} would survive; set 'site' there");
         if (explained?.SiteReturn is { } wait) yield return new("preferred-site", Warning, wait);
     }
 
-    private static Finding OfCollations(ClusterView view, ClusterMember member)
+    private static Finding OfHealth(ClusterMember member, ConditionChecks conditions)
     {
-        const string Check = "collations";
-        return view.Conditions.FirstOrDefault(one => one.Code == ProblemCodes.Collation && one.Members.Contains(new(member.Name))) switch
+        Condition[] own = [.. conditions[ConditionChecks.Health]
+            .Where(one => one is { IsMemberProblem: true } or { Code: ProblemCodes.Absent } && one.Members.Contains(new(member.Name)))];
+        bool serves = member.State is "streaming" or "in archive recovery" || (member.State == "running" && ClusterView.IsLeader(member));
+        bool isPlanned = own.Any(static one => one.Code == "upgrade.reserve")
+            || member.Raft is { Maintenance: not null } or { Fence: not null } or { Job: not null };
+        return Of(ConditionChecks.Health, "PostgreSQL serves in its role", serves || isPlanned ? Warning : Failed,
+            own.Length > 0 ? string.Join("; ", own.Select(static one => one.Text))
+            : serves ? null
+            : $"the state is '{member.State}', and the member does not replicate; run 'patroni-raft explain'");
+    }
+
+    private static Finding OfCollations(ClusterMember member, ConditionChecks conditions)
+    {
+        const string Check = ConditionChecks.Collations;
+        return conditions[Check].FirstOrDefault(one => one.Members.Contains(new(member.Name))) switch
         {
             { Status: ConditionStatus.NotChecked } unread => new(Check, Warning, unread.Text) { Checked = false },
             { } mismatch => new(Check, Warning, mismatch.Text),

@@ -27,17 +27,20 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
                         : null)),
             ];
             DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(state.Config ?? SettingMap.Empty));
-            Task<Finding[]> differences = FailoverSettings.CompareAsync(client.Api, view.Leader,
-                view.Members.Where(static member => member.State is "running" or "streaming" && !ClusterView.NoFailover(member)), cancellation);
-            Task<Finding[]> backups = BackupChecklist.RunAsync(client.Api, view, settings.IsStandbyCluster, cancellation);
-            List<Finding> inspected = await InspectAsync(client, members, cancellation);
             ExplainResponse? explained = await client.Api.TryReadAsync<ExplainResponse>(client.Api.Nodes[0], "/explain?limit=0", cancellation);
+            var conditions = new ConditionChecks(view, explained);
+            Task<Finding[]> differences = CompareAsync(client.Api, view, conditions, cancellation);
+            Task<Finding[]> backups = BackupChecklist.RunAsync(client.Api, view, conditions, settings.IsStandbyCluster, cancellation);
+            Inspection inspection = await Inspection.TakeAsync(client, members, cancellation);
+            NodeReply? leader = view.Leader is null ? null : await client.Cluster.AskStatusAsync(view.Leader, cancellation);
+            Finding placement = conditions.Warnings(ConditionChecks.Placement).FirstOrDefault()
+                ?? await ClusterChecklist.OfPlacementAsync(members, cancellation);
             return new(
-                [.. ClusterChecklist.Run(view, members, settings, explained?.Problem, inspected),
-                    ClusterChecklist.OfDataLoss(settings, await client.Cluster.StatusAsync(view.Leader, cancellation),
-                        view.Conditions),
-                    await ClusterChecklist.OfPlacementAsync(members, cancellation), .. ClusterChecklist.OfSites(explained),
-                    .. ClusterChecklist.OfOtherConditions(view), .. inspected, .. await differences, .. await backups],
+                [
+                    .. ClusterChecklist.Run(view, members, settings, conditions, inspection),
+                    .. ClusterChecklist.OfDataLoss(settings, leader, conditions), placement, .. ClusterChecklist.OfSites(explained, conditions),
+                    .. conditions.Others(), .. inspection.Findings, .. await differences, .. await backups,
+                ],
                 members);
         }
         catch (CliException error)
@@ -46,40 +49,12 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
         }
     }
 
-    private static async Task<List<Finding>> InspectAsync(SignedClient client, NodeAddresses[] members, CancellationToken cancellation)
+    /// <summary>The comparison has the values. The condition has only the names, and stands in where the comparison shows none.</summary>
+    private static async Task<Finding[]> CompareAsync(ApiClient api, ClusterView view, ConditionChecks conditions, CancellationToken cancellation)
     {
-        var inspector = new Inspector(client.Api);
-        Inspected[] answers = await Task.WhenAll(members.Select(member => inspector.InspectAsync(MemberChecks.Api(member),
-            new([.. MemberChecks.TargetsOf(member, members).Select(static port => port.Address)], Full: true), cancellation)));
-        // A node that is down gets one line, and not one for each port and each other node.
-        NodeAddresses[] alive = [.. members.Where((member, index) => answers[index].Status != 0
-            || answers.Any(other => other.Report?.Unreachable.ContainsKey(member.RaftAddress) == false))];
-        List<Finding> findings = [];
-        foreach ((NodeAddresses member, Inspected answer) in members.Zip(answers))
-        {
-            string? problem = answer switch
-            {
-                { Report: not null } => null,
-                { Status: 401 } when client.Found.RaftPassword is not null => "the agent has another raft.password, or belongs to another cluster. "
-                    + "If 'init' was run there again, stop that agent at once, because it is a second primary",
-                { Status: 0 } when client.Found.Ctl.Managed is not null && alive.Contains(member) =>
-                    $"{answer.Failure} If the node's managed TLS files are lost or outdated, run 'patroni-raft tls enable' instead.",
-                { Status: 0 } => $"{answer.Failure} If the node has lost its disk, run 'patroni-raft join --replace' there.",
-                _ => answer.Failure,
-            };
-            findings.Add(Of("agent", "the agent responds", Failed, problem) with { Node = member.Name });
-            if (answer.Report is not { } report) continue;
-            findings.AddRange(MemberChecks.OfProbes(member.Name, MemberChecks.TargetsOf(member, alive), report.Unreachable));
-            findings.AddRange(report.Findings.Select(finding => finding with { Node = member.Name }));
-        }
-        Inspected[] reported = [.. answers.Where(static answer => answer.Report is not null)];
-        if (reported.Length == 0) return findings;
-        findings.AddRange(MemberChecks.OfDifferences(reported));
-        findings.Add(MemberChecks.Same("postgres-version", "version of PostgreSQL",
-            from answer in reported
-            let version = answer.Report!.Server?.Version
-            where version is not null
-            select (answer.Report!.Name, $"{version / 10_000}.{version % 10_000}")));
-        return findings;
+        Finding[] compared = await FailoverSettings.CompareAsync(api, view.Leader,
+            view.Members.Where(static member => member.State is "running" or "streaming" && !ClusterView.NoFailover(member)), cancellation);
+        return [.. compared, .. conditions.Warnings(ConditionChecks.Settings)
+            .Where(known => !compared.Any(one => one is { Status: Warning, Checked: null } && one.Node == known.Node))];
     }
 }

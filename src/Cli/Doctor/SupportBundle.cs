@@ -55,11 +55,12 @@ internal sealed class SupportBundle : IDisposable
             .. diagnosis.Members.SelectMany(static member => OfEachNode.Select(route => ($"nodes/{Uri.EscapeDataString(member.Name).Replace(".", "%2E", StringComparison.Ordinal)}/", MemberChecks.Api(member), route))),
             .. diagnosis.Members.Count == 0 ? [] : OfCluster.Select(route => ("cluster/", cluster.Api.Nodes[0], route)),
         ];
-        ApiAnswer?[] answers = await Task.WhenAll(sources.Select(source => cluster.Api.TryGetAsync(source.Node, source.Route, cancellation)));
-        foreach (((string folder, _, string route), ApiAnswer? answer) in sources.Zip(answers))
+        NodeReply[] replies = await Task.WhenAll(sources.Select(source => cluster.Api.AskAsync(source.Node, source.Route, cancellation)));
+        foreach (((string folder, _, string route), NodeReply reply) in sources.Zip(replies))
         {
             string name = folder + route[1..].Replace('/', '-');
-            if (answer is not { IsSuccess: true }) notes.Add($"{name} is missing: {(answer is null ? "no response" : $"HTTP {answer.Status}")}");
+            if (reply.Answer is not { IsSuccess: true } answer)
+                notes.Add($"{name} is missing: {(reply.Answer is null ? reply.Failure : $"HTTP {reply.Answer.Status}")}");
             else if (answer.Json is { } json) documents[name + ".json"] = json;
             else texts[name + ".txt"] = answer.Body;
         }

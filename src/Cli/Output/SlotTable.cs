@@ -27,7 +27,9 @@ public static class SlotTable
             .Concat(members.Where(static m => m.Slots is null)
                 .Select(
                     static m => (IReadOnlyList<string>)["", m.Member, "", "", "", "",
-                        m.AbsentSince is { } since ? $"slots unknown: not reporting since {ApiTime.Text(since)}" : "slots unknown: no response"])).ToList();
+                        m.AbsentSince is { } since ? $"slots unknown: not reporting since {ApiTime.Text(since)}"
+                        : m.Reply?.Denial is null ? "slots unknown: no response"
+                        : "slots unknown: no access"])).ToList();
         return format == "tsv"
             ? string.Concat(rows.Prepend(Columns).Select(static r => string.Join('\t', r) + "\n"))
             : PrettyTable.Draw($" Replication slots: {scope} ", [.. Columns.Select(static c => (c, c == "Kept WAL" ? Align.Right : Align.Left))], rows) + "\n";

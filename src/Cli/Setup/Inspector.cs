@@ -12,6 +12,9 @@ namespace Patroni.Raft.Cli.Setup;
 /// <param name="Status">The HTTP status; 0 if the member did not respond.</param>
 internal sealed record Inspected(InspectionResponse? Report, string Failure, int Status)
 {
+    /// <summary>How far the request has come.</summary>
+    public NodeAccess Access { get; init; }
+
     /// <summary>How far the member's clock is at least ahead of this machine's. Negative if it is behind.</summary>
     public long ClockOffsetMs { get; init; }
 }
@@ -37,12 +40,12 @@ internal sealed class Inspector(ApiClient api, JoinToken? token = null, string c
     {
         TimeSpan limit = request.Full ? FullLimit : ShortLimit;
         long sentMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-        (ApiAnswer? answer, string failure) = token is null
+        NodeReply reply = token is null
             ? await api.TrySendAsync(node, HttpMethod.Post, "/raft/inspection", ApiJson.ToTree(request), limit, cancellation)
             : await EnrollAsync(node, new(token.Secret, claim, request), limit, cancellation);
-        if (answer is null) return new(null, failure, 0);
+        if (reply.Answer is not { } answer) return new(null, reply.Failure, 0) { Access = reply.Access };
         if ((token is null ? answer.As<InspectionResponse>() : Open(answer)?.Inspection) is not { } report)
-            return new(null, Describe(node, answer), answer.Status);
+            return new(null, Describe(node, answer), answer.Status) { Access = reply.Access };
         long receivedMs = Math.Max(sentMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         return new(report, "", answer.Status) { ClockOffsetMs = report.UnixMs - Math.Clamp(report.UnixMs, sentMs, receivedMs) };
     }
@@ -82,14 +85,14 @@ internal sealed class Inspector(ApiClient api, JoinToken? token = null, string c
     private EnrollmentResult? Open(ApiAnswer answer) =>
         answer.As<EnrollmentResponse>() is { } response && channel?.Open(response.Message) is { } text ? ApiJson.Read<EnrollmentResult>(text) : null;
 
-    private async Task<(ApiAnswer?, string)> EnrollAsync(Uri node, Enrollment enrollment, TimeSpan limit, CancellationToken cancellation)
+    private async Task<NodeReply> EnrollAsync(Uri node, Enrollment enrollment, TimeSpan limit, CancellationToken cancellation)
     {
         // All members have the same key, so the first request opens the channel for all of them.
         if (channel is null)
         {
-            (ApiAnswer? answer, string failure) = await api.TrySendAsync(node, HttpMethod.Get, $"/raft/keys/{token!.Fingerprint}", null, limit, cancellation);
-            channel = answer?.As<GroupKeyResponse>() is { } key ? JoinChannel.Connect(token, key.PublicKey) : null;
-            if (channel is null) return (answer, failure);
+            NodeReply reply = await api.TrySendAsync(node, HttpMethod.Get, $"/raft/keys/{token!.Fingerprint}", null, limit, cancellation);
+            channel = reply.As<GroupKeyResponse>() is { } key ? JoinChannel.Connect(token, key.PublicKey) : null;
+            if (channel is null) return reply;
         }
         var request = new EnrollmentRequest(token!.Fingerprint, channel.PublicKey, channel.Seal(ApiJson.ToBytes(enrollment)));
         return await api.TrySendAsync(node, HttpMethod.Post, "/raft/enrollment", ApiJson.ToTree(request), limit, cancellation);

@@ -66,7 +66,7 @@ internal static class ClusterRoleVerbs
         var leader = view.Leader ?? throw new CliException($"Cluster has no leader, {wish.Verb}ion is not possible");
         var config = await cluster.ConfigAsync(cancellation);
         var isStandby = config["standby_cluster"] is SettingMap;
-        if (isStandby == wish.IsDemotion && (await RoleChange.StatusAsync(cluster, leader, cancellation))?.Role == wish.TargetRole)
+        if (isStandby == wish.IsDemotion && (await cluster.StatusAsync(leader, cancellation))?.Role == wish.TargetRole)
         {
             // Whoever lost the answer of the first time asks again for its token.
             if (wish.IsDemotion) await TellTokenAsync(cluster, view, terminal, cancellation);

@@ -58,12 +58,13 @@ internal static class InformationVerbs
             using var opened = cluster;
             var wanted = parsed.GetValue(members) ?? [];
             var asked = view.Members.Where(m => ClusterView.Api(m) is not null && (wanted.Length == 0 || wanted.Contains(m.Name))).ToList();
-            var statuses = await Task.WhenAll(asked.Select(m => cluster.StatusAsync(m, stop)));
-            foreach (var (member, status) in asked.Zip(statuses))
+            var replies = await Task.WhenAll(asked.Select(m => cluster.AskStatusAsync(m, stop)));
+            foreach (var (member, reply) in asked.Zip(replies))
             {
+                var status = reply.As<StatusResponse>();
                 // Scripts read the line in patronictl's format.
                 var agent = terminal.IsInteractive && status?.Raft?.Version is { Length: > 0 } own ? $" (patroni-raft {own})" : "";
-                terminal.Output.WriteLine($"{member.Name}: {Versions(status)}{agent}");
+                terminal.Output.WriteLine($"{member.Name}: {Versions(status, reply.Denial)}{agent}");
             }
 
             return 0;
@@ -71,10 +72,10 @@ internal static class InformationVerbs
         return command;
     }
 
-    private static string Versions(StatusResponse? status)
+    private static string Versions(StatusResponse? status, string? denial)
     {
         var postgres = status?.ServerVersion is { } number and > 0 ? " PostgreSQL " + PostgresVersion(number) : "";
-        return status is null ? "failed to get version: no response" : $"Patroni {status.Patroni?.Version}{postgres}";
+        return status is null ? $"failed to get version: {denial ?? "no response"}" : $"Patroni {status.Patroni?.Version}{postgres}";
     }
 
     private static Command Dsn(ClientOptionSet client, Terminal terminal)

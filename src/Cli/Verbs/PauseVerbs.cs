@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
@@ -46,8 +47,14 @@ internal static class PauseVerbs
                 var remaining = await Busy.WhileAsync("waiting", () => WaitAsync(cluster, view, paused, limit, stop), terminal);
                 if (remaining.Count > 0)
                 {
+                    foreach (var (member, reply) in remaining)
+                    {
+                        if (reply.Denial is { } denial) terminal.Error.WriteLine($"Warning: {member.Name} was not checked: {denial}");
+                    }
+
+                    var names = string.Join(", ", remaining.Select(static one => one.Member.Name));
                     terminal.Output.WriteLine(
-                        $"{string.Join(", ", remaining)} members didn't recognized pause state after {SettingHints.Seconds(limit - 1000)} seconds");
+                        $"{names} members didn't recognized pause state after {SettingHints.Seconds(limit - 1000)} seconds");
                     return 1;
                 }
             }
@@ -58,18 +65,21 @@ internal static class PauseVerbs
         return command;
     }
 
-    private static async Task<List<string>> WaitAsync(ClusterClient cluster, ClusterView view, bool paused, long limitMs, CancellationToken cancellation)
+    private static async Task<List<(ClusterMember Member, NodeReply Reply)>> WaitAsync(
+        ClusterClient cluster, ClusterView view, bool paused, long limitMs, CancellationToken cancellation)
     {
         var waiting = view.Members.Where(m => ClusterView.Api(m) is not null).ToList();
         var start = Stopwatch.GetTimestamp();
         while (true)
         {
-            var answers = await Task.WhenAll(waiting.Select(m => cluster.StatusAsync(m, cancellation)));
-            waiting = [.. waiting.Zip(answers).Where(w => w.Second is not { } status || (status.Pause ?? false) != paused).Select(w => w.First)];
+            var replies = await Task.WhenAll(waiting.Select(m => cluster.AskStatusAsync(m, cancellation)));
+            var remaining = waiting.Zip(replies)
+                .Where(w => w.Second.As<StatusResponse>() is not { } status || (status.Pause ?? false) != paused).ToList();
+            waiting = remaining.ConvertAll(static w => w.First);
 
             if (waiting.Count == 0 || Stopwatch.GetElapsedTime(start).TotalMilliseconds > limitMs)
             {
-                return [.. waiting.Select(ClusterView.Name)];
+                return remaining;
             }
 
             await Task.Delay(200, cancellation);

@@ -54,13 +54,14 @@ internal static class RaftVerbs
             return first;
         }
 
-        var answer = leader is null ? null : await cluster.Api.TryGetAsync(leader, "/raft/members", cancellation);
-        if (answer?.As<RaftMembersResponse>() is not null)
+        var reply = leader is null ? null : await cluster.Api.AskAsync(leader, "/raft/members", cancellation);
+        if (reply?.As<RaftMembersResponse>() is not null)
         {
-            return answer;
+            return reply.Answer!;
         }
 
-        terminal.Error.WriteLine($"Note: No Raft leader responds, so this list comes from {asked.Authority}. "
+        var cause = reply?.Denial is { } denial ? $"{denial} This command cannot ask the Raft leader" : "No Raft leader responds";
+        terminal.Error.WriteLine($"Note: {cause}, so this list comes from {asked.Authority}. "
             + "A follower has contact only with the Raft leader, so a voter with an old 'Last seen' value may be healthy.");
         return first;
     }
@@ -124,7 +125,7 @@ internal static class RaftVerbs
 
                 Confirm(terminal,
                     isNonVoter ? $"{who} is a non-voter, so the quorum does not change."
-                        : VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Status is not null),
+                        : VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Runs),
                             await LimitAsync(cluster.Api, survey, others.Count(v => v.HasData), stop)),
                     $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
             }
@@ -177,7 +178,7 @@ internal static class RaftVerbs
                 terminal.Error.WriteLine($"Note: The Raft group ID and the last contact times are not shown: {answer.Body.Trim()}");
             }
 
-            RaftLinksResponse? links = asked is null ? null : (await cluster.Api.TryGetSlowAsync(asked, "/raft/links", stop))?.As<RaftLinksResponse>();
+            RaftLinksResponse? links = asked is null ? null : (await cluster.Api.AskSlowAsync(asked, "/raft/links", stop)).As<RaftLinksResponse>();
             terminal.Output.Write(RaftStatusTable.Render(
                 survey, answer?.As<RaftMembersResponse>(), parsed.GetValue(format)!, links?.Cut,
                 await LimitAsync(cluster.Api, survey, survey.Voters.Count(v => v.HasData), stop)));

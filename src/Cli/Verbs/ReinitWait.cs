@@ -144,9 +144,10 @@ internal sealed partial class ReinitWait
 
     private async Task LookAsync(Copy copy, CancellationToken cancellation)
     {
-        if (await api.TryReadAsync<StatusResponse>(copy.Api, "/patroni", cancellation) is not { } status)
+        var reply = await api.AskAsync(copy.Api, "/patroni", cancellation);
+        if (reply.As<StatusResponse>() is not { } status)
         {
-            copy.Doing = "no response";
+            copy.Doing = reply.Denial ?? "no response";
             return;
         }
 

@@ -32,8 +32,9 @@ internal static class RestartAgentVerb
         var nodes = GroupSurvey.MembersIn((await api.GetAsync("/state", cancellation)).Require<StateResponse>()).ToList();
         var address = nodes.Find(node => node.Name == name)?.Api
             ?? throw new CliException($"'{name}' is not a node of the cluster. The nodes are: {string.Join(", ", nodes.Select(node => node.Name))}.");
-        var running = await api.TryGetSlowAsync(address, "/agent", cancellation)
-            ?? throw new CliException($"The agent of {name} does not respond. Check its service and its log.");
+        var running = await api.AskSlowAsync(address, "/agent", cancellation);
+        if (running.Denial is { } denial) throw new CliException(denial);
+        if (running.Answer is null) throw new CliException($"The agent of {name} does not respond. Check its service and its log.");
         if (running.As<AgentResponse>() is not { Run: > 0 } before)
         {
             throw new CliException($"The agent of {name} is too old for this command. Run 'patroni-raft pause --wait', restart the agent's service, "

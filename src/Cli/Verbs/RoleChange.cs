@@ -25,9 +25,6 @@ internal sealed record RoleChange(DemotionParameters? Demotion, bool Force, doub
 
     public static string Now => DateTime.Now.ToString("yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture);
 
-    public static Task<StatusResponse?> StatusAsync(ClusterClient cluster, ClusterMember? member, CancellationToken cancellation) =>
-        cluster.Api.TryReadAsync<StatusResponse>(member is null ? null : ClusterView.Api(member), "/patroni", cancellation);
-
     /// <summary>Prints a line of progress, unless the leader already runs in the new role; returns whether it does.</summary>
     public async Task<bool> ShowProgressAsync(ClusterClient cluster, string former, Terminal terminal, CancellationToken cancellation)
     {
@@ -42,10 +39,10 @@ internal sealed record RoleChange(DemotionParameters? Demotion, bool Force, doub
         }
 
         // A former leader that crashed can only be rewound when the other site writes, which is promoted after this: it is not waited for.
-        var leader = await StatusAsync(cluster, view?.Leader, cancellation);
+        var leader = await cluster.StatusAsync(view?.Leader, cancellation);
         if (leader?.Role == TargetRole && leader.State == "running") return true;
         var previous = IsDemotion && view?.Leader is { } current && current.Name != former
-            ? await StatusAsync(cluster, view.Members.FirstOrDefault(member => member.Name == former), cancellation)
+            ? await cluster.StatusAsync(view.Members.FirstOrDefault(member => member.Name == former), cancellation)
             : null;
         terminal.Output.WriteLine($"{Now} cluster is unlocked: {(view?.Leader is null ? "True" : "False")}, leader role: {leader?.Role ?? "None"}, "
             + $"leader state: {leader?.State ?? "None"}{(previous is null ? "" : $", previous leader state: '{previous.State}'")}");

@@ -22,14 +22,14 @@ internal static class SecretsVerb
             var group = await GroupSurvey.TakeAsync(cluster.Api, stop);
             var answers = await Task.WhenAll(group.Voters.Concat(group.NonVoters).Select(async member =>
             {
-                var answer = member.Api is null ? null : await cluster.Api.TryGetSlowAsync(member.Api, "/raft/secrets", stop);
-                return (member.Name, Answer: answer, Loaded: answer?.As<SecretsResponse>());
+                var reply = member.Api is null ? null : await cluster.Api.AskSlowAsync(member.Api, "/raft/secrets", stop);
+                return (member.Name, Reply: reply, Loaded: reply?.As<SecretsResponse>());
             }));
             var comparison = new SecretComparison(from one in answers where one.Loaded is not null select (one.Name, one.Loaded));
             terminal.Output.Write(comparison.Table(view.Scope));
             string[] problems =
             [
-                .. from one in answers where one.Loaded is null select $"{one.Name} {WhyUnknown(one.Answer)}",
+                .. from one in answers where one.Loaded is null select $"{one.Name} {WhyUnknown(one.Reply)}",
                 .. comparison.Problems,
             ];
             foreach (string problem in problems) terminal.Error.WriteLine(problem);
@@ -43,12 +43,13 @@ internal static class SecretsVerb
         });
     }
 
-    private static string WhyUnknown(ApiAnswer? answer) => answer switch
+    private static string WhyUnknown(NodeReply? reply) => reply switch
     {
-        null => "does not answer. Start its agent, or remove the member, before you change a password.",
-        { Status: 401 or 403 } => $"refused the request (HTTP {answer.Status}), probably because it has not loaded the raft.password of this "
-            + "command's configuration file. Run the command on that member. Without raft.password, check the credentials of the REST API.",
-        { Status: 404 } => "runs a version without second_password. Upgrade its agent first.",
-        _ => $"sent an unexpected response (HTTP {answer.Status}). Check its agent log.",
+        { Access: NodeAccess.Untrusted } => $"was not checked: {reply.Failure}",
+        null or { Answer: null } => "does not answer. Start its agent, or remove the member, before you change a password.",
+        { Access: NodeAccess.Unauthorized } => $"refused the request (HTTP {reply.Answer.Status}). This command has no raft.password, "
+            + "or one that the member has not loaded. Run the command on that member. Without raft.password, check the credentials of the REST API.",
+        { Answer.Status: 404 } => "runs a version without second_password. Upgrade its agent first.",
+        _ => $"sent an unexpected response (HTTP {reply.Answer.Status}). Check its agent log.",
     };
 }

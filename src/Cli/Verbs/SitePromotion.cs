@@ -36,7 +36,8 @@ internal static class SitePromotion
         while (true)
         {
             var view = await cluster.ReadAsync(cancellation);
-            var site = await SiteStatus.OfAsync(cluster, view.Leader, cancellation);
+            var (site, denial) = await SiteStatus.AskAsync(cluster, view.Leader, cancellation);
+            if (denial is not null && (!force || token is not null)) throw new CliException($"{denial} Nothing was changed.");
             // For a token another leader is waited for; the one of a moment ago may just have failed.
             if ((site is not null || token is null) && PromotionRules.WhatIsLost(site is null ? null : Facts(site), token is not null) is { } loss)
             {

@@ -20,8 +20,9 @@ internal static class SiteVerbs
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
             if (view.Leader is not { } leader) throw new CliException($"Cluster {view.Scope} has no leader. Run 'explain' for the reason.");
-            if (await SiteStatus.OfAsync(cluster, leader, stop) is not { } site)
-                throw new CliException($"The leader {ClusterView.Name(leader)} did not report its status. Check its agent log.");
+            var (site, denial) = await SiteStatus.AskAsync(cluster, leader, stop);
+            if (site is null)
+                throw new CliException(denial ?? $"The leader {ClusterView.Name(leader)} did not report its status. Check its agent log.");
             var divergence = ClusterView.Problems(leader).FirstOrDefault(static problem => problem.Code == ProblemCodes.RemoteDiverged)?.Message;
             foreach (var line in Lines(view.Scope, site, divergence)) terminal.Output.WriteLine(line);
             return 0;

@@ -20,6 +20,11 @@ internal static class SlotVerbs
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
             var members = await SlotSurvey.TakeAsync(cluster, view, stop);
+            foreach (var member in members)
+            {
+                if (member.Reply?.Denial is { } denial) terminal.Error.WriteLine($"Warning: {member.Member} was not checked: {denial}");
+            }
+
             if (parsed.GetValue(drop) is { } slot)
             {
                 var owners = members.Where(m => m.Slots?.Any(s => s.Name == slot) == true).ToList();

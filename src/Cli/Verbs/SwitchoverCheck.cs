@@ -19,19 +19,21 @@ internal static class SwitchoverCheck
         var leader = view.Leader ?? throw new CliException("This cluster has no leader");
         var name = leader.Name;
         var told = (await cluster.Api.GetAsync("/explain?limit=0", cancellation)).Require<ExplainResponse>();
-        var status = await cluster.StatusAsync(leader, cancellation);
+        var reply = await cluster.AskStatusAsync(leader, cancellation);
+        var status = reply.As<StatusResponse>();
+        var silence = reply.Denial is { } denial ? $"{name} was not checked: {denial}" : $"{name} did not report its status";
         var (fit, unfit) = Candidates(view, told, candidate, site);
         List<string> refusals = expected is null || expected == name ? [] : [$"the leader is {name}, not {expected}"];
         if (view.IsPaused && candidate is null) refusals.Add("the cluster is paused: use --candidate, or run 'resume'");
         if (fit.Count == 0) refusals.Add(candidate is null ? "no member can take over" : $"{candidate} cannot take over");
-        List<string> notes = [.. unfit, .. status is not null ? Work(name, status.Raft ?? new()) : [$"{name} did not report its status"]];
+        List<string> notes = [.. unfit, .. status is not null ? Work(name, status.Raft ?? new()) : [silence]];
         if (view.Document.ScheduledSwitchover is { } planned) notes.Add($"a switchover is scheduled for {ApiTime.Text(planned.At)}");
         notes.AddRange(CollationWarnings(view, fit.Select(static one => one.Name)));
         notes.AddRange(view.ConditionLines);
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
         if (status is not null && ClusterView.Api(leader) is { } primary)
-            AddPoolers(name, await cluster.Api.TryGetSlowAsync(primary, "/poolers", cancellation), notes, refusals);
+            AddPoolers(name, await cluster.Api.AskSlowAsync(primary, "/poolers", cancellation), notes, refusals);
 
         foreach (var (member, behind) in fit)
             terminal.Output.WriteLine($"ok    {member} can take over from {name} (replication lag: {SlotTable.Size(behind)})");
@@ -64,10 +66,12 @@ internal static class SwitchoverCheck
     }
 
     /// <summary>The primary's agent logs in, because the switchover uses its settings and its network. An older agent lists no poolers.</summary>
-    private static void AddPoolers(string name, ApiAnswer? answer, List<string> notes, List<string> refusals)
+    private static void AddPoolers(string name, NodeReply reply, List<string> notes, List<string> refusals)
     {
-        if (answer is null) refusals.Add($"{name} did not finish logging in to its poolers in time; check that the poolers are reachable");
-        foreach (var (pooler, state, reason) in answer?.As<PoolersResponse>()?.Poolers ?? [])
+        if (reply.Denial is { } denial) notes.Add($"the poolers were not checked: {denial}");
+        if (reply.Access == NodeAccess.Down)
+            refusals.Add($"{name} did not finish logging in to its poolers in time; check that the poolers are reachable");
+        foreach (var (pooler, state, reason) in reply.As<PoolersResponse>()?.Poolers ?? [])
         {
             if (state == "refused") refusals.Add($"{reason}; check pooler.username and pooler.password on {name}");
             else if (state == "unreachable") notes.Add($"the pooler {pooler} would not be paused: {reason}");

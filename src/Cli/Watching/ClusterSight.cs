@@ -27,10 +27,13 @@ internal sealed record ClusterSight(
 
     /// <summary>
     /// Whether the node of this name answers; null where that cannot be told, because nobody but the node that told all this can be reached from here, as
-    /// through a tunnel.
+    /// through a tunnel, or because this command may not ask the node.
     /// </summary>
     public bool? Answers(string name) =>
-        StatusOf(name) is not null ? true : Voters.Any(voter => voter.Status is not null && voter.Api != ToldBy) ? false : null;
+        StatusOf(name) is not null ? true
+        : Voters.Any(voter => voter.Name == name && voter.Runs) ? null
+        : Voters.Any(voter => voter.Runs && voter.Api != ToldBy) ? false
+        : null;
 }
 
 /// <summary>A lease, counted from the moment at which its renewal was seen, as every node does it: no two clocks are compared.</summary>

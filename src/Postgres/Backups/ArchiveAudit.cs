@@ -50,12 +50,10 @@ public static class ArchiveAudit
             : $"the archive lacks WAL {missing.Ranges[0].Describe(archive.SegmentBytes)}, so a recovery from the backup {newest.Label} ends there";
     }
 
-    /// <summary>On the primary: why its newest archived file cannot be fetched, or null. Works with every tool.</summary>
+    /// <summary>On a primary that archives: why its newest archived file cannot be fetched, or null. Works with every tool.</summary>
     public static async Task<string?> WhyNotFetchedAsync(PostgresSettings settings, TimeSpan limit, CancellationToken cancellation)
     {
         await using LocalServer server = LocalServer.Of(settings, limit);
-        if (!await ArchivesAsync(settings, cancellation))
-            return "no WAL is archived, so there is no point-in-time recovery; run 'patroni-raft backup setup'";
         if (await server.ScalarAsync("SELECT (last_failed_time > coalesce(last_archived_time, '-infinity'))::text FROM pg_stat_archiver", cancellation) == "true")
             return "the last attempt to archive WAL failed; see the PostgreSQL log";
         if (RestoreCommand.Of(settings.In(isReplica: true)) is null) return "the archive cannot be checked; set postgresql.recovery_conf.restore_command";

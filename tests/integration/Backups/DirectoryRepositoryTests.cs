@@ -17,7 +17,7 @@ public sealed class DirectoryRepositoryTests
         await File.WriteAllTextAsync(options, $"\uFEFF[global]\r\n# Saved on Windows\r\nrepo1-cipher-pass = {Secret}\r\narchive-mode=off\r\n");
         string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
         await cluster.MustAsync(["join", token, .. b.Options]);
-        Assert.Contains("no WAL is archived", await cluster.WarningsAsync(a));
+        Assert.Contains("[backup.not-set-up]", await cluster.WarningsAsync(a));
         await cluster.RefusedAsync("repo1-cypher-type", "backup", "setup", "-c", a.File, "--repo", repository, "--option", "repo1-cypher-type=x");
         Assert.Empty(Directory.GetFiles(b.RaftDirectory, "*.options", SearchOption.AllDirectories));
 

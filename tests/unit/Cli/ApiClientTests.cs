@@ -175,6 +175,6 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
     public async Task Wait_without_a_total_limit_ends_when_the_node_hangs()
     {
         using ApiClient client = Client(Hung);
-        Assert.Null(await client.TryGetSlowAsync(Hung, "/site", default));
+        Assert.Equal(NodeAccess.Down, (await client.AskSlowAsync(Hung, "/site", default)).Access);
     }
 }

@@ -1,4 +1,5 @@
 using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Setup;
 using Patroni.Raft.Cli.Watching;
@@ -91,6 +92,30 @@ public sealed class ConditionDisplayTests
 
         Assert.All(await DisplaysAsync(api), display => Assert.Contains($"[{code}]", display.Value));
         Assert.Contains($"code=\"{code}\"", (await api.SendAsync("GET", "/metrics")).Text);
+    }
+
+    [Theory]
+    [InlineData(ProblemCodes.NotWaiting, "data-loss")]
+    [InlineData(ProblemCodes.SettingsDiffer, "failover-settings")]
+    [InlineData(ProblemCodes.BackupNotSetUp, "backups")]
+    [InlineData(ProblemCodes.OwnArchiver, "health")]
+    public async Task Doctor_shows_an_advisory_once_under_the_name_of_its_check(string code, string check)
+    {
+        await using ApiFixture api = await StartAsync("""{"synchronous_mode": true}""");
+        api.Node.Do(new TouchMember(RecordedCluster.Name(2), ReportOf(api, 2) with { Advisories = ProblemList.Of(new MemberProblem(code, "found")) }));
+
+        string[] lines = (await FakeApi.RunAsync(["doctor"], url: Url(api))).Output.Split('\n');
+        Assert.Matches($"^warning +{check} ", Assert.Single(lines, line => line.Contains($"found [{code}]")));
+    }
+
+    [Fact]
+    public async Task Console_gets_the_limit_of_a_failover_only_if_the_quorum_survives_more()
+    {
+        await using ApiFixture api = await StartAsync("""{"synchronous_mode": true}""");
+        Assert.DoesNotContain("failover_limit", (await api.SendAsync("GET", "/explain")).Text);
+        for (int i = 3; i < 5; i++) api.Node.Do(new RegisterPeer(new(new($"node{i}"), $"127.0.0.1:740{i}", Url(api), PeerKind.Data)));
+        Assert.Equal(new FailoverLimitInfo(1, 2, "set synchronous_node_count to 2"),
+            ApiJson.Read<ExplainResponse>((await api.SendAsync("GET", "/explain")).Text)!.FailoverLimit);
     }
 
     [Fact]
