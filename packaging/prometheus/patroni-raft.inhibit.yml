@@ -10,6 +10,12 @@ inhibit_rules:
   - source_matchers: ['alertname="PatroniRaftCriticalProblem"', 'code="archive.failing"']
     target_matchers: ['alertname=~"PatroniRaft(ArchivingFails|RecoveryWindowStale)"']
     equal: [scope]
+  - source_matchers: ['alertname="PatroniRaftArchiveGap"']
+    target_matchers: ['alertname="PatroniRaftMemberProblem"', 'code="archive.gap"']
+    equal: [scope]
+  - source_matchers: ['alertname="PatroniRaftNoQuorum"']
+    target_matchers: ['alertname="PatroniRaftMemberProblem"', 'code="quorum.lost"']
+    equal: [scope]
 
   # The cause hides its consequences.
   - source_matchers: ['alertname="PatroniRaftNoQuorum"']

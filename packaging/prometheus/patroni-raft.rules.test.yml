@@ -601,3 +601,39 @@ tests:
             exp_annotations:
               summary: n2 of a has the risk config.differs
               description: "`patroni-raft list` names the setting. Silence this code if the setting is deliberate."
+
+  - name: the machines are stopped after stop-cluster in a and b, and fail in c and d
+    interval: 1m
+    input_series:
+      - {series: 'up{job="patroni",instance="a1"}', values: '1 1 0x10'}
+      - {series: 'patroni_raft_info{job="patroni",instance="a1",scope="a",name="n1"}', values: '1 1 stale'}
+      - {series: 'patroni_raft_cluster_stopped{job="patroni",instance="a1",scope="a",name="n1"}', values: '0 1 stale'}
+      - {series: 'patroni_raft_has_leader{scope="b",name="n1"}', values: '1 1 0x10'}
+      - {series: 'patroni_raft_cluster_stopped{scope="b",name="n1"}', values: '0 1x11'}
+      - {series: 'up{job="patroni",instance="c1"}', values: '1 1 0x10'}
+      - {series: 'patroni_raft_info{job="patroni",instance="c1",scope="c",name="n1"}', values: '1 1 stale'}
+      - {series: 'patroni_raft_cluster_stopped{job="patroni",instance="c1",scope="c",name="n1"}', values: '1 0 stale'}
+      - {series: 'patroni_raft_cluster_stopped{job="patroni",instance="c2",scope="c",name="n2"}', values: '1 stale'}
+      - {series: 'patroni_raft_has_leader{scope="d",name="n1"}', values: '1 1 0x10'}
+      - {series: 'patroni_raft_cluster_stopped{scope="d",name="n1"}', values: '0x12'}
+    promql_expr_test:
+      - expr: count by (alertname, scope) (ALERTS{severity="critical"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="PatroniRaftClusterSilent",scope="c"}', value: 1}
+          - {labels: '{alertname="PatroniRaftNoQuorum",scope="d"}', value: 1}
+
+  - name: n2 got the tag nostream and keeps up through the archive, and n3 does not
+    interval: 1m
+    input_series:
+      - {series: 'patroni_xlog_location{scope="a",name="n1"}', values: '1000000000x10'}
+      - {series: 'patroni_replica{scope="a",name="n2"}', values: '1x10'}
+      - {series: 'patroni_xlog_received_location{scope="a",name="n2"}', values: '1000x10'}
+      - {series: 'patroni_xlog_replayed_location{scope="a",name="n2"}', values: '990000000x10'}
+      - {series: 'patroni_replica{scope="a",name="n3"}', values: '1x10'}
+      - {series: 'patroni_xlog_received_location{scope="a",name="n3"}', values: '1000x10'}
+      - {series: 'patroni_xlog_replayed_location{scope="a",name="n3"}', values: '2000x10'}
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertname="PatroniRaftLag"})
+        eval_time: 10m
+        exp_samples: [{labels: '{name="n3"}', value: 1}]

@@ -14,7 +14,7 @@ groups:
 
       - alert: PatroniRaftClusterSilent
         # Who does not answer has no metrics, so that nothing else here would ring: what a cluster said within the last day tells that there is one. A node that Prometheus is not to ask any more counts for nothing.
-        expr: count by (scope) (max_over_time(patroni_raft_info[1d]) and on (job, instance) up == 0) unless count by (scope) (patroni_raft_info)
+        expr: count by (scope) (max_over_time(patroni_raft_info[1d]) and on (job, instance) up == 0) unless count by (scope) (patroni_raft_info) unless min by (scope) (last_over_time(patroni_raft_cluster_stopped[1d])) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -30,7 +30,8 @@ groups:
           description: Possible split brain. Compare `patroni-raft list` on these nodes. If they belong to separate clusters, give each cluster its own scope.
 
       - alert: PatroniRaftNoQuorum
-        expr: max by (scope) (patroni_raft_has_leader) == 0
+        # After stop-cluster, the operator may stop the machines.
+        expr: max by (scope) (patroni_raft_has_leader) == 0 unless min by (scope) (patroni_raft_cluster_stopped) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -258,7 +259,8 @@ groups:
 
       - alert: PatroniRaftLag
         # Of a PostgreSQL that does not run it is not known, and the metric is 0.
-        expr: max by (scope) (patroni_xlog_location) - on (scope) group_right () (patroni_xlog_received_location > 0 and patroni_replica == 1) > 256 * 1024 * 1024
+        # A replica that has turned to the archive replays beyond the last position that it has received.
+        expr: max by (scope) (patroni_xlog_location) - on (scope) group_right () ((patroni_xlog_replayed_location > patroni_xlog_received_location or patroni_xlog_received_location) and patroni_xlog_received_location > 0 and patroni_replica == 1) > 256 * 1024 * 1024
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -1,6 +1,5 @@
-using System.Diagnostics;
-using System.Text.Json;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.StateMachine.Conditions;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Api;
@@ -9,77 +8,104 @@ namespace Patroni.Raft.IntegrationTests.Api;
 [Collection(ApiClusterCollection.Name)]
 public sealed class PrometheusTests(ApiCluster api)
 {
-    private static readonly string Kit = Path.Combine(Repository.Root, "packaging", "prometheus");
+    /// <summary>The codes whose alert reads another metric. The tests of the rules cover these alerts.</summary>
+    private static readonly Dictionary<string, string> OwnAlerts = new()
+    {
+        ["archive.gap"] = "ArchiveGap", ["availability.no-candidate"] = "NoFailoverCandidate",
+        ["availability.no-eligible-member"] = "NoFailoverCandidate", ["backup.not-set-up"] = "NoBackups",
+        ["certificate.trouble"] = "CertificateTrouble", ["disk.trouble"] = "DiskTrouble", ["lease.overdue"] = "NoPrimary",
+        ["member.absent"] = "NodeDown", ["primary.stalled"] = "PrimaryStalled", ["quorum.lost"] = "NoQuorum",
+        ["replication.not-streaming"] = "NotStreaming", ["stall.fence"] = "PrimaryStalled", ["stall.restart"] = "PrimaryStalled",
+        ["stall.shutdown"] = "PrimaryStalled", ["stall.stop"] = "PrimaryStalled", ["standby.remote-silent"] = "SiteCutOff",
+        ["sync.blocked"] = "CommitsBlocked",
+    };
+
+    /// <summary>Choices of the setup. The displays and <c>check cluster_conditions</c> report them, and no alert does.</summary>
+    private static readonly string[] Choices =
+    [
+        "availability.shared-host", "availability.site-loss", "availability.too-few-nodes", "security.open-api",
+        "security.weak-raft-password",
+    ];
+
+    private static readonly string[] Risks = ["archive.replaced", "certificate.mixed", "config.differs", "sync.not-waiting"];
 
     [Fact]
     public async Task The_alerts_ring_when_they_should()
     {
-        await Shell.MustAsync("promtool", "check", "rules", Path.Combine(Kit, "patroni-raft.rules.yml"));
-        Printed tested = await Shell.RunAsync("promtool", ["test", "rules", Path.Combine(Kit, "patroni-raft.rules.test.yml")], seconds: 300);
-        Assert.True(tested.ExitCode == 0, tested.Output + tested.Error);
+        await Shell.MustAsync("promtool", "check", "rules", PrometheusServer.Rules);
+        await TestRulesAsync(Path.ChangeExtension(PrometheusServer.Rules, "test.yml"));
+    }
+
+    [Fact]
+    public async Task Every_code_of_the_catalog_fires_an_alert_of_its_severity()
+    {
+        string rules = await File.ReadAllTextAsync(PrometheusServer.Rules), file = Path.Combine(api.Cluster.Root, "codes.yml");
+        Assert.All(OwnAlerts.Values, alert => Assert.Contains($"alert: PatroniRaft{alert}\n", rules, StringComparison.Ordinal));
+        IEnumerable<string> input =
+            from kind in ConditionCatalog.All
+            from series in SeriesOf(kind)
+            select $"{{series: '{series}', values: '1x40'}}";
+        IEnumerable<string> expected =
+            from kind in ConditionCatalog.All
+            let alert = AlertOf(kind)
+            where alert is not null
+            select $$"""{labels: '{scope="{{kind.Code}}",alertname="PatroniRaft{{alert}}"}', value: 1}""";
+        // The inhibit rules drop the warning of a code that also has a critical alert.
+        const string Firing = """ALERTS{alertstate="firing",severity="critical"} or on (scope) ALERTS{alertstate="firing"}""";
+        await File.WriteAllTextAsync(file, $$"""
+            rule_files: [{{PrometheusServer.Rules}}]
+            tests:
+              - interval: 1m
+                input_series: [{{string.Join(", ", input)}}]
+                promql_expr_test:
+                  - {expr: 'count by (scope, alertname) ({{Firing}})', eval_time: 40m, exp_samples: [{{string.Join(", ", expected)}}]}
+            """);
+        await TestRulesAsync(file);
     }
 
     [Fact]
     public Task A_live_cluster_fills_every_panel_and_rings_no_alert() => api.RunAsync(async cluster =>
     {
-        int port = Ports.Free();
-        string directory = Directory.CreateTempSubdirectory("prometheus-").FullName, file = Path.Combine(directory, "prometheus.yml");
-        string targets = string.Join(", ", cluster.Nodes.Select(static node => $"'127.0.0.1:{node.ApiPort}'"));
-        await File.WriteAllTextAsync(file, $$"""
-            global: {scrape_interval: 1s, evaluation_interval: 1s}
-            rule_files: [{{Path.Combine(Kit, "patroni-raft.rules.yml")}}]
-            scrape_configs:
-              - {job_name: patroni, static_configs: [{targets: [{{targets}}]}]}
-            """);
-        using Process prometheus = Process.Start(new ProcessStartInfo("prometheus",
-            [$"--config.file={file}", $"--storage.tsdb.path={directory}/data", $"--web.listen-address=127.0.0.1:{port}", "--log.level=error"]))!;
-        try
+        await using var prometheus = new PrometheusServer(cluster.Nodes.Select(static node => node.ApiPort));
+        foreach ((_, string query, bool mayBeEmpty) in PrometheusServer.Panels(TestCluster.Scope))
         {
-            using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new($"http://127.0.0.1:{port}") };
-            foreach (string expression in Panels())
-                await Wait.UntilAsync($"data for {expression}", async () => await QueryAsync(client, expression.Replace("$scope", TestCluster.Scope)) > 0);
-            await Wait.UntilAsync("every alert to be judged", async () =>
-            {
-                JsonElement[] rules = [.. (await AskAsync(client, "rules"))?.GetProperty("groups").EnumerateArray()
-                    .SelectMany(static group => group.GetProperty("rules").EnumerateArray()) ?? []];
-                Assert.DoesNotContain(rules, static rule => rule.GetProperty("health").GetString() == "err");
-                return rules.Length > 0 && rules.All(static rule => rule.GetProperty("health").GetString() == "ok");
-            });
-            Assert.Equal(0, await QueryAsync(client, "ALERTS{alertstate=\"firing\",severity=\"critical\"}"));
+            // ProductionMonitoringTests has a cluster that fills these panels too. Here, their queries must only be valid.
+            if (mayBeEmpty) await prometheus.QueryAsync(query);
+            else await prometheus.HasAsync(query);
         }
-        finally
-        {
-            prometheus.Kill();
-            await prometheus.WaitForExitAsync();
-        }
+        await prometheus.EvaluatesAsync();
+        await prometheus.AssertNothingCriticalHasFiredAsync();
     });
 
-    private static IEnumerable<string> Panels()
+    /// <summary>The series with which agents export a code. Each code has a cluster of its own.</summary>
+    private static IEnumerable<string> SeriesOf(ConditionKind kind)
     {
-        using JsonDocument dashboard = JsonDocument.Parse(Repository.Read("packaging/grafana/patroni-raft.json"));
-        return [.. dashboard.RootElement.GetProperty("panels").EnumerateArray().SelectMany(static panel => panel.GetProperty("targets").EnumerateArray())
-            .Select(static target => target.GetProperty("expr").GetString()!)];
+        string labels = $"scope=\"{kind.Code}\",name=\"n1\",code=\"{kind.Code}\"";
+        yield return $"patroni_raft_condition{{{labels},status=\"problem\",level=\"{kind.Severity.ToString().ToLowerInvariant()}\"}}";
+        bool isOfCluster = kind.Code.Split('.')[0] is "availability" or "security" || Risks.Contains(kind.Code)
+            || kind.Code is "backup.not-set-up" or "lease.overdue" or "member.absent" or "primary.impaired";
+        if (!isOfCluster) yield return $"patroni_raft_{(IsOfBackups(kind) ? "backup_" : "")}problem{{{labels}}}";
     }
 
-    /// <summary>How many series an expression gives; -1 while Prometheus does not answer.</summary>
-    /// <exception cref="InvalidOperationException">Prometheus does not understand it.</exception>
-    private static async Task<int> QueryAsync(HttpClient client, string expression) =>
-        (await AskAsync(client, $"query?query={Uri.EscapeDataString(expression)}"))?.GetProperty("result").GetArrayLength() ?? -1;
+    private static bool IsOfBackups(ConditionKind kind) => kind.Code.Split('.')[0] is "backup" or "verify";
 
-    private static async Task<JsonElement?> AskAsync(HttpClient client, string what)
+    private static string? AlertOf(ConditionKind kind) => kind switch
     {
-        try
-        {
-            using HttpResponseMessage response = await client.GetAsync("/api/v1/" + what);
-            string body = await response.Content.ReadAsStringAsync();
-            if ((int)response.StatusCode == 503) return null;
-            return response.IsSuccessStatusCode
-                ? JsonDocument.Parse(body).RootElement.GetProperty("data")
-                : throw new InvalidOperationException($"{what}: {body}");
-        }
-        catch (HttpRequestException)
-        {
-            return null;
-        }
+        // The released warning fires beside their own alerts, and an inhibit rule drops it.
+        { Code: "archive.gap" or "quorum.lost" } => "MemberProblem",
+        _ when OwnAlerts.ContainsKey(kind.Code) || Choices.Contains(kind.Code) => null,
+        { Code: "primary.impaired" } => "PrimaryImpaired",
+        { Code: "disk.low" } => "DiskLow",
+        { Severity: Severity.Critical } => "CriticalProblem",
+        _ when IsOfBackups(kind) => "BackupProblem",
+        _ when Risks.Contains(kind.Code) => "RiskySetting",
+        { Severity: Severity.Warning } => "MemberProblem",
+        _ => null,
+    };
+
+    private static async Task TestRulesAsync(string file)
+    {
+        Printed tested = await Shell.RunAsync("promtool", ["test", "rules", file], seconds: 300);
+        Assert.True(tested.ExitCode == 0, tested.Output + tested.Error);
     }
 }
