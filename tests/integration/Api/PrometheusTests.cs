@@ -14,7 +14,8 @@ public sealed class PrometheusTests(ApiCluster api)
         ["archive.gap"] = "ArchiveGap", ["availability.no-candidate"] = "NoFailoverCandidate",
         ["availability.no-eligible-member"] = "NoFailoverCandidate", ["backup.not-set-up"] = "NoBackups",
         ["certificate.trouble"] = "CertificateTrouble", ["disk.trouble"] = "DiskTrouble", ["lease.overdue"] = "NoPrimary",
-        ["member.absent"] = "NodeDown", ["primary.stalled"] = "PrimaryStalled", ["quorum.lost"] = "NoQuorum",
+        ["member.absent"] = "NodeDown", ["path.broken"] = "ClientPathBroken", ["path.none"] = "NoClientPath",
+        ["primary.stalled"] = "PrimaryStalled", ["quorum.lost"] = "NoQuorum",
         ["replication.not-streaming"] = "NotStreaming", ["stall.fence"] = "PrimaryStalled", ["stall.restart"] = "PrimaryStalled",
         ["stall.shutdown"] = "PrimaryStalled", ["stall.stop"] = "PrimaryStalled", ["standby.remote-silent"] = "SiteCutOff",
         ["sync.blocked"] = "CommitsBlocked",
@@ -27,7 +28,8 @@ public sealed class PrometheusTests(ApiCluster api)
         "security.weak-raft-password",
     ];
 
-    private static readonly string[] Risks = ["archive.replaced", "certificate.mixed", "config.differs", "sync.not-waiting"];
+    private static readonly string[] Risks =
+        ["archive.replaced", "certificate.mixed", "config.differs", "sync.not-waiting", "vip.differs"];
 
     [Fact]
     public async Task The_alerts_ring_when_they_should()
@@ -82,7 +84,7 @@ public sealed class PrometheusTests(ApiCluster api)
     {
         string labels = $"scope=\"{kind.Code}\",name=\"n1\",code=\"{kind.Code}\"";
         yield return $"patroni_raft_condition{{{labels},status=\"problem\",level=\"{kind.Severity.ToString().ToLowerInvariant()}\"}}";
-        bool isOfCluster = kind.Code.Split('.')[0] is "availability" or "security" || Risks.Contains(kind.Code)
+        bool isOfCluster = kind.Code.Split('.')[0] is "availability" or "path" or "security" || Risks.Contains(kind.Code)
             || kind.Code is "backup.not-set-up" or "lease.overdue" or "member.absent" or "primary.impaired";
         if (!isOfCluster) yield return $"patroni_raft_{(IsOfBackups(kind) ? "backup_" : "")}problem{{{labels}}}";
     }

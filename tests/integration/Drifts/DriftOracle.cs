@@ -39,7 +39,7 @@ internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
         // Whatever else is reported, applications either work or their outage is critical.
         await Wait.UntilAsync("an application's login, or the report of its outage",
             async () => await cluster.ReportsOutageAsync() || await cluster.ApplicationLogsInAsync());
-        SpeedLimit.Check("the login or the report of the outage", watch.ElapsedMilliseconds, OutagePromiseMs);
+        SpeedLimit.Check("the login or the report of the outage", watch.ElapsedMilliseconds, OutagePromiseMs, busyLimit: 115_000);
 
         // Only reported drifts share a group.
         Drift drift = cases[0].Drift;

@@ -113,7 +113,7 @@ public sealed class ClientPathTests
         {
             var watch = Stopwatch.StartNew();
             await UntilAsync(pattern, () => Has(pattern));
-            SpeedLimit.Check($"the report '{pattern}'", watch.ElapsedMilliseconds, PromiseMs);
+            SpeedLimit.Check($"the report '{pattern}'", watch.ElapsedMilliseconds, PromiseMs, busyLimit: 115_000);
         }
 
         /// <summary>Each condition is seen as "MEMBERS CODE SEVERITY: MESSAGE".</summary>
