@@ -37,8 +37,11 @@ public static partial class AlterSystemFile
     }
 
     /// <summary>Deletes the saved file, once the copy is complete.</summary>
-    internal static void Forget(PostgresSettings settings) =>
+    internal static void Forget(PostgresSettings settings)
+    {
+        if (!Directory.Exists(settings.StateDirectory)) return;
         Array.ForEach(Directory.GetFiles(settings.StateDirectory, KeptPrefix + "*"), DurableFile.Delete);
+    }
 
     private static string? KeptFile(PostgresSettings settings) =>
         int.TryParse(DurableFile.TryRead(Path.Combine(settings.DataDir, "PG_VERSION")), out int major)
