@@ -64,6 +64,7 @@ internal sealed class DriftHost(string root, SetupNode node) : IDisposable
                     break;
                 case ["@start"]:
                     Start();
+                    await Wait.UntilAsync($"the API of {Name}", async () => (await node.GetAsync("/liveness")).Status != 0);
                     break;
                 default:
                     Printed printed = await TryAsync(step);
