@@ -36,7 +36,8 @@ internal sealed class ExpiryManager(RepositoryManager repositories, BackupMonito
         ImmutableArray<BackupFinding>? findings = state.Backups?.Findings;
         if (unrecorded is not null) findings = FindingRules.Add(findings, unrecorded);
         ExpiryPlan plan = RetentionRules.Plan(
-            state.Settings.Backup, before, DamageRules.LastGood(survey.Present, survey.Own, findings), request, DateTimeOffset.UtcNow);
+            state.Settings.Backup, before, DamageRules.LastGood(survey.Present, survey.Own, findings), request, DateTimeOffset.UtcNow,
+            DamageRules.LastGoodBeforeFailure(survey.Present, survey.Own, state));
         if ((WhyRefused(tool, survey, state) ?? plan.Refusal) is { } refusal) return new([], before) { Refusal = refusal };
 
         await BackupExpiry.RunAsync(tool, plan, request.Backup, cancellation);

@@ -65,9 +65,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         if (isFull) await ArchiveHistoriesAsync(tool, repository, cancellation);
 
         // Without this check, backups of a damaged primary could replace all good backups before the next verification.
-        Begin("searching for missing relation files");
-        RelationFiles files = await RelationFiles.CheckAsync(
-            database => LocalServer.Of(settings with { Database = database }, FileCheckLimit), settings.Database, cancellation);
+        RelationFiles files = await SearchMissingFilesAsync(cancellation);
 
         if (LabelClock.ZoneFor(await ListLabelsAsync(tool, cancellation), DateTimeOffset.Now) is { } zone) variables["TZ"] = zone;
 
@@ -93,12 +91,21 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
                 Begin(percent == "100" ? "archiving the last WAL" : $"copied {percent} %");
         }, cancellation);
         if ((await survey(tool)).Own is not [var newest, ..]) throw new IOException("the repository does not list the new backup");
+        // A backup can take hours, and pgBackRest takes a file that disappears meanwhile for that of a dropped table.
+        if (files.Damage is null && await SearchMissingFilesAsync(cancellation) is { Damage: not null } later) files = later;
         BackupVerdict? verdict = files.Damage is not null ? BackupVerdict.Incomplete
             : newest.HasPageErrors ? BackupVerdict.InvalidPages
             : files.NotChecked.Count == 0 ? BackupVerdict.Complete
             : null;
         return new(newest, verdict is { } known ? new(newest.Label, known) : null,
             files.Remark + (newest.Damage is { } damage ? $". Warning: the backup {damage}; see 'patroni-raft backup list'" : ""));
+    }
+
+    private Task<RelationFiles> SearchMissingFilesAsync(CancellationToken cancellation)
+    {
+        Begin("searching for missing relation files");
+        return RelationFiles.CheckAsync(
+            database => LocalServer.Of(settings with { Database = database }, FileCheckLimit), settings.Database, cancellation);
     }
 
     /// <summary>A recovery to a time needs a later commit, which an idle cluster would lack.</summary>

@@ -27,14 +27,32 @@ public static class DamageRules
     public static StoredBackup? LastGood(
         IReadOnlyList<StoredBackup> present, IEnumerable<StoredBackup> own, ImmutableArray<BackupFinding>? findings)
     {
-        // The damage of a differential backup can be in the files of its full backup.
-        HashSet<string> failed =
-        [
-            .. from backup in present
-               where findings?.Contains(new(backup.Label, BackupVerdict.Unrestorable)) == true
-               select backup.FullLabel,
-        ];
-        return own.Concat(present.Reverse()).FirstOrDefault(backup =>
-            !backup.HasPageErrors && !failed.Contains(backup.FullLabel) && !LacksFiles(backup, findings));
+        StoredBackup[] failed = [.. Failed(present, findings)];
+        StoredBackup[] candidates = [.. own.Concat(present.Reverse()).Where(backup =>
+            !backup.HasPageErrors && !LacksFiles(backup, findings) && failed.All(one => one.Label != backup.Label))];
+        // The damage of a differential backup can be in the files of its full backup, but a suspect backup is better than none.
+        return candidates.FirstOrDefault(backup => failed.All(one => one.FullLabel != backup.FullLabel))
+            ?? candidates.FirstOrDefault(backup => failed.All(one => one.Label != backup.FullLabel));
     }
+
+    /// <summary>
+    /// The last good backup from before the failed verifications, or null. The cause may be on the primary, and then
+    /// the new backups have it too. Only the next verification can tell, so nothing is held without a schedule for one.
+    /// </summary>
+    public static StoredBackup? LastGoodBeforeFailure(IReadOnlyList<StoredBackup> present, IEnumerable<StoredBackup> own, ClusterState state)
+    {
+        if (state.Backups is not { } backups || string.IsNullOrEmpty(state.Settings.Backup.VerifySchedule)) return null;
+        BackupRun? last = backups.Runs.LastOrDefault(static run => run is
+            { Kind: BackupKind.Verify, Status: BackupStatus.Succeeded or BackupStatus.Failed or BackupStatus.Unrestorable });
+        if (last?.Finding?.Verdict != BackupVerdict.Unrestorable) return null;
+
+        string verified = backups.LastVerified?.Finding?.Label ?? "";
+        string? first = Failed(present, backups.Findings).Select(static backup => backup.Label)
+            .FirstOrDefault(label => string.CompareOrdinal(label, verified) >= 0);
+        bool IsEarlier(StoredBackup backup) => first is not null && string.CompareOrdinal(backup.Label, first) <= 0;
+        return LastGood([.. present.Where(IsEarlier)], own.Where(IsEarlier), backups.Findings);
+    }
+
+    private static IEnumerable<StoredBackup> Failed(IEnumerable<StoredBackup> present, ImmutableArray<BackupFinding>? findings) =>
+        present.Where(backup => findings?.Contains(new(backup.Label, BackupVerdict.Unrestorable)) == true);
 }

@@ -38,8 +38,10 @@ public static class RetentionRules
     /// <param name="lastGood">The result of <see cref="DamageRules.LastGood"/>.</param>
     /// <param name="request">The operator's choices.</param>
     /// <param name="now">The wall clock.</param>
+    /// <param name="beforeFailure">The result of <see cref="DamageRules.LastGoodBeforeFailure"/>.</param>
     public static ExpiryPlan Plan(
-        BackupSettings settings, IReadOnlyList<StoredBackup> backups, StoredBackup? lastGood, ExpiryRequest request, DateTimeOffset now)
+        BackupSettings settings, IReadOnlyList<StoredBackup> backups, StoredBackup? lastGood, ExpiryRequest request, DateTimeOffset now,
+        StoredBackup? beforeFailure)
     {
         StoredBackup? held = request.ReleasesClean ? null : lastGood;
         if (request.Backup is { } label)
@@ -54,18 +56,35 @@ public static class RetentionRules
             };
         }
         long kept = request.Keep ?? Configured(settings, backups, now);
+        if (request is { Keep: null, ReleasesClean: false } && beforeFailure is not null && beforeFailure != held
+            && FullAfter(beforeFailure).Length >= kept)
+        {
+            return new(FullAfter(beforeFailure).Length + 1, KeepsAllWal: true)
+            {
+                Held = beforeFailure,
+                Notice = $"the backup {beforeFailure.Label} does not expire, because the last verification has failed, and the "
+                    + "newer backups may have the same damage; run 'patroni-raft backup verify'",
+            };
+        }
         if (held is null || held == backups[^1]) return new(kept, KeepsAllWal: settings.RetentionDays is not null);
 
-        // A backup expires with its full backup.
-        string[] newer = [.. backups.SkipWhile(backup => backup != held).Skip(1)
-            .Where(static backup => backup.IsFull).Select(static backup => backup.Label)];
+        // A backup expires with its full backup. An operator who asks for space also hears of the differential backups.
+        string[] newer = FullAfter(held);
+        string[] obstacles =
+        [
+            .. After(held).Where(backup => request.Keep is not null && backup.FullLabel == held.FullLabel).Select(static one => one.Label),
+            .. newer.Length < kept ? [] : newer,
+        ];
         return new(Math.Max(kept, newer.Length + 1), KeepsAllWal: true)
         {
             Held = held,
-            Notice = newer.Length < kept ? null
+            Notice = obstacles.Length == 0 ? null
                 : $"the last good backup {held.Label} does not expire, because the newer backups are damaged or belong to an "
-                    + $"abandoned timeline; to delete those, run {string.Join(" and ", newer.Select(DeleteCommand))}",
+                    + $"abandoned timeline; to delete those, run {string.Join(" and ", obstacles.Select(DeleteCommand))}",
         };
+
+        IEnumerable<StoredBackup> After(StoredBackup older) => backups.SkipWhile(backup => backup != older).Skip(1);
+        string[] FullAfter(StoredBackup older) => [.. After(older).Where(static backup => backup.IsFull).Select(static backup => backup.Label)];
     }
 
     /// <summary>The command that deletes one backup, for messages.</summary>

@@ -38,6 +38,37 @@ public sealed class ExpiryRulesTests
     }
 
     [Fact]
+    public void Backup_from_before_a_failed_verification_stays_until_a_verification_ends_otherwise()
+    {
+        cluster.Accept(new PatchConfig("""{"backup": {"verify_schedule": "0 5 * * 0"}}""", 0));
+        foreach (string label in new[] { "2F", "3F" })
+        {
+            Take(label);
+            Record(BackupKind.Verify, BackupStatus.Unrestorable, label, BackupVerdict.Unrestorable);
+        }
+        Take("4F");
+        Assert.Equal((4, "1F"), (Plan(new()).Kept, Plan(new()).Held?.Label));
+        Assert.Contains("backup verify", Plan(new()).Notice);
+        Assert.Equal((1, 1), (Plan(new(Keep: 1)).Kept, Plan(new(ReleasesClean: true)).Kept));
+
+        Record(BackupKind.Verify, BackupStatus.Failed, "4F", null);
+        Assert.Equal(1, Plan(new()).Kept);
+        Record(BackupKind.Verify, BackupStatus.Succeeded, "4F", BackupVerdict.Complete);
+        Assert.Equal(1, Plan(new()).Kept);
+    }
+
+    [Fact]
+    public void Suspect_full_backup_is_kept_if_all_others_are_damaged()
+    {
+        Take("1F_2D");
+        Record(BackupKind.Verify, BackupStatus.Unrestorable, "1F_2D", BackupVerdict.Unrestorable);
+        Assert.Contains("backup expire --backup 1F_2D", Plan(new(Keep: 1)).Notice);
+
+        Take("3F", BackupVerdict.Incomplete);
+        Assert.Equal((2, "1F"), (Plan(new(Keep: 1)).Kept, Plan(new(Keep: 1)).Held?.Label));
+    }
+
+    [Fact]
     public void An_unrestorable_differential_backup_discredits_its_full_backup_until_a_new_one_exists()
     {
         Take("2F");
@@ -124,7 +155,8 @@ public sealed class ExpiryRulesTests
     }
 
     private ExpiryPlan Plan(ExpiryRequest request) => RetentionRules.Plan(cluster.State.Settings.Backup, stored,
-        DamageRules.LastGood(stored, Enumerable.Reverse(stored), Backups.Findings), request, DateTimeOffset.UnixEpoch);
+        DamageRules.LastGood(stored, Enumerable.Reverse(stored), Backups.Findings), request, DateTimeOffset.UnixEpoch,
+        DamageRules.LastGoodBeforeFailure(stored, Enumerable.Reverse(stored), cluster.State));
 
     private void Take(string label, BackupVerdict? verdict = BackupVerdict.Complete)
     {
