@@ -9,7 +9,7 @@ namespace Patroni.Raft.StateMachine.Operations;
 public sealed record RestoreReplicasParameters(uint Timeline)
 {
     /// <summary>The kind of the operation.</summary>
-    public const string Kind = "restore";
+    public const string Kind = Operation.Restore;
 }
 
 /// <summary>
@@ -19,7 +19,7 @@ public sealed record RestoreReplicasParameters(uint Timeline)
 internal sealed class RestorePlanner() : OperationPlanner<RestoreReplicasParameters>(OperationParameters.Default.RestoreReplicasParameters)
 {
     private const long RestartMs = 900_000;
-    private const string Primary = "restart-primary", Replicas = "replicas";
+    private const string Primary = "restart-primary", Replicas = Operation.RestoreReplicas;
 
     public override string Kind => RestoreReplicasParameters.Kind;
 

@@ -33,8 +33,10 @@ public static class ClientRules
     public static IEnumerable<ReportResumed> News(NodeView view) => view.State.HeldClients is { } hold ? News(view, hold) : [];
 
     /// <summary>Why a proxy must not update itself now, or null. A reload would strand the clients that wait for a primary.</summary>
+    /// <remarks>A restore can take away the proxy's role, which only an update repairs, and its replicas can need hours.</remarks>
     public static string? WhyProxyUpdatesWait(ClusterState state, long unixNowMs) =>
-        state.Operation is { } operation ? $"operation {operation.Id} ({operation.Kind}) is running"
+        state.Operation is { } operation and not { Kind: Operation.Restore, Step.Name: Operation.RestoreReplicas }
+            ? $"operation {operation.Id} ({operation.Kind}) is running"
         : state.Handover?.IsDue(unixNowMs) == true || (state.HeldClients is not null && !ClientWatch.IsOver(state)) ? "a switchover is in progress"
         : null;
 

@@ -20,6 +20,9 @@ public sealed record Operation(long Id, string Kind, string Parameters, long Sta
     /// <summary>The kinds that the state machine treats specially. A planner defines any other kind.</summary>
     public const string Switchover = "switchover", Promotion = "promote-cluster", Rebuild = "rebuild-cluster";
 
+    /// <summary>The kind of a restore, and its step in which the replicas follow the restored primary.</summary>
+    public const string Restore = "restore", RestoreReplicas = "replicas";
+
     /// <summary>How many operations the cluster state keeps, including the running one.</summary>
     public const int Capacity = 20;
 

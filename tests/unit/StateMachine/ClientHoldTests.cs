@@ -153,6 +153,12 @@ public sealed class ClientHoldTests
         Assert.NotNull(ClientRules.WhyProxyUpdatesWait(cluster.State, cluster.NowMs));
         Promote();
         Assert.Null(ClientRules.WhyProxyUpdatesWait(cluster.State, cluster.NowMs));
+
+        Assert.NotNull(DuringRestore("restart-primary"));
+        Assert.Null(DuringRestore("replicas"));
+
+        string? DuringRestore(string step) => ClientRules.WhyProxyUpdatesWait(
+            cluster.State with { Operations = [new(1, "restore", "{}", 0, default, null, new(step, 1000))] }, cluster.NowMs);
     }
 
     [Fact]
