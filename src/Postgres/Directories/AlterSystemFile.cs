@@ -1,3 +1,5 @@
+using System.Text;
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
 
@@ -32,8 +34,16 @@ public static partial class AlterSystemFile
     /// <summary>Puts the saved file into a new copy. A member without one, or with one of another major version, keeps the source's.</summary>
     internal static void Restore(PostgresSettings settings)
     {
-        if (KeptFile(settings) is { } kept && File.Exists(kept))
-            DurableFile.Write(Path.Combine(settings.DataDir, Name), File.ReadAllBytes(kept), DataFileMode.Of(settings.DataDir));
+        if (KeptFile(settings) is not { } kept || !File.Exists(kept)) return;
+        string copied = Path.Combine(settings.DataDir, Name);
+        // Latin-1 preserves the bytes of any encoding.
+        string[] own = File.ReadAllLines(kept, Encoding.Latin1);
+        IEnumerable<string> lines = LacksTlsFile(kept, settings)
+            ? own.Select(static line => IsOfTls(line) ? $"# The copy has replaced the TLS files: {line}" : line)
+                .Concat(File.Exists(copied) ? File.ReadAllLines(copied, Encoding.Latin1).Where(IsOfTls) : [])
+            : own;
+        DurableFile.Write(copied, Encoding.Latin1.GetBytes(string.Concat(lines.Select(static line => line + "\n"))),
+            DataFileMode.Of(settings.DataDir));
     }
 
     /// <summary>Deletes the saved file, once the copy is complete.</summary>
@@ -42,6 +52,15 @@ public static partial class AlterSystemFile
         if (!Directory.Exists(settings.StateDirectory)) return;
         Array.ForEach(Directory.GetFiles(settings.StateDirectory, KeptPrefix + "*"), DurableFile.Delete);
     }
+
+    /// <summary>The server would not start without a file that was in the old data directory. The source's files are there now.</summary>
+    private static bool LacksTlsFile(string kept, PostgresSettings settings) => File.ReadLines(kept).Any(line =>
+        TlsFile().Match(line) is { Success: true } named && !File.Exists(Path.Combine(settings.DataDir, named.Groups[1].Value)));
+
+    [GeneratedRegex("^ssl_[a-z_]+_file = '([^']+)'$")]
+    private static partial Regex TlsFile();
+
+    private static bool IsOfTls(string line) => line.StartsWith("ssl", StringComparison.OrdinalIgnoreCase);
 
     private static string? KeptFile(PostgresSettings settings) =>
         int.TryParse(DurableFile.TryRead(Path.Combine(settings.DataDir, "PG_VERSION")), out int major)

@@ -1,12 +1,7 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
-using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Protocol;
-using Patroni.Raft.Guard.Server;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;

@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Npgsql;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Protocol;
-using Patroni.Raft.Guard.Server;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
@@ -12,7 +10,6 @@ using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
-using Xunit.Abstractions;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
 

@@ -13,11 +13,15 @@ public sealed class OwnSettingsTests
         await pair.Leader.SqlAsync("ALTER SYSTEM SET work_mem = '1GB'");
         await pair.Leader.SqlAsync("ALTER SYSTEM SET maintenance_work_mem = '1GB'");
         await pair.Target.SqlAsync("ALTER SYSTEM SET work_mem = '1MB'");
+        await File.WriteAllTextAsync(Path.Combine(pair.Target.Settings.DataDir, "own.crt"), "");
+        await pair.Target.SqlAsync("ALTER SYSTEM SET ssl_cert_file = 'own.crt'");
         await pair.Target.StopAsync();
 
         await pair.AssertRewindsAndFollowsAsync();
         Assert.Equal("1MB", await pair.Target.SqlAsync("SHOW work_mem"));
         Assert.Equal("64MB", await pair.Target.SqlAsync("SHOW maintenance_work_mem"));
+        // The rewind has removed that file.
+        Assert.Equal("server.crt", await pair.Target.SqlAsync("SHOW ssl_cert_file"));
         Assert.Empty(Directory.GetFiles(pair.Target.Settings.StateDirectory, "alter-system-*"));
     }
 
