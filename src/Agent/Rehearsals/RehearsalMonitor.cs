@@ -221,7 +221,7 @@ internal sealed class RehearsalMonitor(
         return
         [
             AgentRehearsal.Run(configuration),
-            RehearseInterface(configuration.Current.Vip),
+            configuration.Current.Tags is { NoFailover: false, FailoverPriority: > 0 } ? RehearseInterface(configuration.Current.Vip) : null,
             noProgram is null ? null : new(ProblemCodes.RewindUnusable, $"this member might not rejoin after a failover, because {noProgram}"),
             await DataFileRehearsal.RunAsync(settings, source is null ? null : AddressOf(source), cancellation),
         ];

@@ -33,7 +33,14 @@ internal sealed class ConditionChecks(ClusterView view, ExplainResponse? explain
         let check = CheckOf(condition)
         where check is Health or Rehearsals
         from finding in WarningsOf(check, condition)
-        select finding;
+        select check == Health ? finding with { Status = StatusOf(condition) } : finding;
+
+    private static string StatusOf(Condition condition) => ConditionCatalog.Of(condition.Code).Severity switch
+    {
+        Severity.Critical => Failed,
+        Severity.Info => Ok,
+        _ => Warning,
+    };
 
     private static IEnumerable<Finding> WarningsOf(string check, Condition condition) =>
         from node in condition.Members.Select(static name => (string?)name.Value).DefaultIfEmpty()

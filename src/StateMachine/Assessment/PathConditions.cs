@@ -59,7 +59,7 @@ internal static class PathConditions
             from member in state.Members.Values
             where member.Presence == MemberPresence.Alive
             from result in MemberTags.Of(member.Report).Paths ?? []
-            where result.Outcome != PathOutcome.NotTried
+            where result.Outcome != PathOutcome.NotTried && !(result.Outcome == PathOutcome.Fails && HasOwnCause(member, result.Path))
             group (Result: result, HasWorked: PathHistory.HasWorked(state, member, result.Path)) by result.Path;
         foreach (var path in reports)
         {
@@ -67,13 +67,18 @@ internal static class PathConditions
             PathResult[] failures = [.. path.Where(static one => one is { Result.Outcome: PathOutcome.Fails, HasWorked: true })
                 .Select(static one => one.Result)];
             // One member can have a fault of its own, and a proxy on a member's host answers that member without the network.
-            if (failures.Length > successes) yield return new(path.Key, Verdict.Broken, failures[0].Cause);
+            int awaited = path.Count(static one => one is { Result.Outcome: PathOutcome.Pending, HasWorked: true });
+            if (failures.Length > successes + awaited) yield return new(path.Key, Verdict.Broken, failures[0].Cause);
             else if (successes > 0) yield return new(path.Key, Verdict.Works);
             else if (IsOnlyOfStandbys(state, path.Key)) continue;
             else if (path.Any(static one => one.Result.Outcome == PathOutcome.Pending)) yield return new(path.Key, Verdict.Unknown);
             else yield return new(path.Key, Verdict.NeverWorked, path.First().Result.Cause);
         }
     }
+
+    /// <summary>An operator may be working on the member's network, or the member knows that its own interface is down.</summary>
+    private static bool HasOwnCause(Member member, ClientPath path) => member.IsSetAside || (path.Kind == PathKind.VirtualIp
+        && member.Report.Problems.Items.Any(static problem => problem.Code is ProblemCodes.NoCarrier or ProblemCodes.Address));
 
     /// <summary><see cref="OfVirtualIps"/> reports an address that the primary does not have.</summary>
     private static bool IsOnlyOfStandbys(ClusterState state, ClientPath path) => path.Kind == PathKind.VirtualIp

@@ -68,6 +68,22 @@ public sealed class ClientPathTests
     }
 
     [Fact]
+    public void One_standby_with_a_fault_of_its_own_reports_no_outage()
+    {
+        Report(A, (Vip, NotTried));
+        Report(C, (Vip, Works));
+        Report(B, (Vip, Fails));
+        // The agent of the other standby has restarted.
+        Report(C, (Vip, Pending));
+        Assert.Empty(Codes());
+
+        cluster.Silence("c");
+        Assert.Equal([ProblemCodes.NoPath], Codes());
+        Change(B, static report => report with { Problems = ProblemList.Of(new MemberProblem(ProblemCodes.NoCarrier, "eth1 is down")) });
+        Assert.DoesNotContain(ProblemCodes.NoPath, Codes());
+    }
+
+    [Fact]
     public void Success_is_remembered_until_the_path_leaves_the_configuration()
     {
         Report(B, (Vip, Works), (Proxy, Works));
