@@ -217,8 +217,18 @@ def wal_archive(walk):
 def backup(walk):
     walk.do('patroni-raft backup now')
     for heading in ('Take and verify backups', 'See to which times you can recover', 'Set the retention',
-                    'Let the old backups expire', 'The repository is full', 'Turn backups off'):
+                    'Let the old backups expire'):
         walk.section(heading)
+    list_full = 'ls /mnt/backups/backup/main | grep F$'
+    walk.do('patroni-raft backup now --full')
+    newest = walk.do(f'{list_full} | tail -n 1')
+    walk.section('The repository is full', 0)
+    walk.do(f'test "$({list_full})" = {newest}')
+    walk.do('patroni-raft backup now --full')
+    walk.section('The repository is full', 1, replace={'LABEL': newest})
+    walk.do(f'test ! -e /mnt/backups/backup/main/{newest}')
+    walk.section('The repository is full', 2)
+    walk.section('Turn backups off')
     walk.do('rm -r /mnt/backups/*')
     walk.section('Set up backups')
 
