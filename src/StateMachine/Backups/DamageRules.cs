@@ -42,8 +42,8 @@ public static class DamageRules
     public static StoredBackup? LastGoodBeforeFailure(IReadOnlyList<StoredBackup> present, IEnumerable<StoredBackup> own, ClusterState state)
     {
         if (state.Backups is not { } backups || string.IsNullOrEmpty(state.Settings.Backup.VerifySchedule)) return null;
-        BackupRun? last = backups.Runs.LastOrDefault(static run => run is
-            { Kind: BackupKind.Verify, Status: BackupStatus.Succeeded or BackupStatus.Failed or BackupStatus.Unrestorable });
+        BackupRun? last = backups.Runs.LastOrDefault(static run =>
+            run is { Kind: BackupKind.Verify, Status: BackupStatus.Succeeded or BackupStatus.Failed or BackupStatus.Unrestorable });
         if (last?.Finding?.Verdict != BackupVerdict.Unrestorable) return null;
 
         string verified = backups.LastVerified?.Finding?.Label ?? "";
