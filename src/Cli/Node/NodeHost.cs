@@ -56,14 +56,7 @@ public static class NodeHost
         ProcessMemory.LimitArenas();
         ThreadPool.SetMinThreads(PromptThreads, PromptThreads);
         using var trim = new Timer(static _ => ProcessMemory.Trim(), null, Settled, TrimEvery);
-        // The log and the Raft log may be on the full disk of the WAL. A disk that hangs must not hold up the start.
-        if (node.Postgresql is { } postgres)
-        {
-            Task room = Task.WhenAll(
-                Task.Run(SpaceReserve.ForWal(postgres.DataDirectory).Use),
-                Task.Run(SpaceReserve.ForDirectoryWork(postgres.StateDirectory).Use));
-            await Task.WhenAny(room, Task.Delay(StuckLook));
-        }
+        MakeRoom(node);
         using var logging = new NodeLogging(node.Log, node.Name);
         using ILoggerFactory loggers = logging.Loggers;
         using var manager = new ServiceManager();
@@ -81,6 +74,7 @@ public static class NodeHost
         options = options with
         {
             NonVoters = cluster,
+            MakeRoom = () => MakeRoom(node),
             Metadata = ImmutableDictionary<string, string>.Empty.Add("name", node.Name.Value).Add("api_url", node.RestApi.Url),
             Forming = wait => Announce(wait, "waiting for the other initial voters of the Raft group", manager, waiting),
             Transports = node.Raft.Transport == HttpTransport.Instance.Name
@@ -123,6 +117,15 @@ public static class NodeHost
         {
             return 0;
         }
+    }
+
+    /// <summary>The log and the Raft log may be on the full disk of the WAL. A disk that hangs must not hold up the caller.</summary>
+    private static void MakeRoom(NodeConfiguration node)
+    {
+        if (node.Postgresql is not { } postgres) return;
+        Task.WhenAll(
+            Task.Run(SpaceReserve.ForWal(postgres.DataDirectory).Use),
+            Task.Run(SpaceReserve.ForDirectoryWork(postgres.StateDirectory).Use)).Wait(StuckLook);
     }
 
     /// <summary>

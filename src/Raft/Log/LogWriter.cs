@@ -173,7 +173,6 @@ internal sealed class LogWriter : IDisposable
 
         frame.Clear();
         RecordCodec.Frame(frame, length, body.Written);
-        file.Write(length, frame.Written);
         var end = length + frame.Length;
         if (end > reserved)
         {
@@ -181,6 +180,8 @@ internal sealed class LogWriter : IDisposable
             reserved = end + Reserve.Length;
         }
 
+        // The frame is last. On NFS, a write can report the failure of an earlier one, and only the later one is repeated.
+        file.Write(length, frame.Written);
         file.Flush();
         mark.Write(Header.Sequence, end);
         length = end;

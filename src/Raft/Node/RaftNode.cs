@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Raft.Identity;
 using Patroni.Raft.Raft.Log;
 using Patroni.Raft.Raft.Security;
+using Patroni.Raft.Raft.Storage;
 using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Raft.Node;
@@ -161,7 +162,8 @@ public sealed partial class RaftNode : IAsyncDisposable
     {
         options = RaftOptionsValidator.Validate(options);
         var tls = PeerTls.Create(options.Security);
-        var directory = NodeDirectory.Open(options.DataDirectory, options.Disk);
+        var disk = options.Disk ?? new PhysicalLogDirectory(options.DataDirectory, options.MakeRoom);
+        var directory = NodeDirectory.Open(options.DataDirectory, disk);
         RaftNode? node = null;
         try
         {

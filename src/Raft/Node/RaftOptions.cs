@@ -34,6 +34,9 @@ public sealed record RaftOptions
     /// <summary>Directory of the log, owned by this node alone; created if missing.</summary>
     public required string DataDirectory { get; init; }
 
+    /// <summary>Frees some space when a write to the log finds the disk full. The write is then repeated a few times.</summary>
+    public Action? MakeRoom { get; init; }
+
     /// <summary>The disk that holds the log, when it is not the one below <see cref="DataDirectory"/>: one that hangs or fails.</summary>
     internal ILogDirectory? Disk { get; init; }
 

@@ -4,8 +4,15 @@ using Patroni.Raft.Linux;
 namespace Patroni.Raft.Raft.Storage;
 
 /// <summary>The real thing.</summary>
-internal sealed class PhysicalLogDirectory(string path) : ILogDirectory
+/// <param name="path">The directory.</param>
+/// <param name="makeRoom">See <c>RaftOptions.MakeRoom</c>.</param>
+internal sealed class PhysicalLogDirectory(string path, Action? makeRoom = null) : ILogDirectory
 {
+    private const int NoSpaceLeft = 28, FullDiskAttempts = 10;
+
+    /// <summary>PostgreSQL takes the last byte for a WAL segment that does not fit, and then deletes that file.</summary>
+    private static readonly TimeSpan FullDiskPause = TimeSpan.FromMilliseconds(50);
+
     public string Path { get; } = path;
 
     public IReadOnlyList<string> List()
@@ -15,11 +22,11 @@ internal sealed class PhysicalLogDirectory(string path) : ILogDirectory
 
     public ILogFile Create(string name)
     {
-        var handle = File.OpenHandle(Full(name), FileMode.Create, FileAccess.ReadWrite, FileShare.Read);
+        var handle = CreateHandle(name);
         try
         {
             File.SetUnixFileMode(handle, PrivateMode.File);
-            return new PhysicalLogFile(handle);
+            return new PhysicalLogFile(this, handle);
         }
         catch
         {
@@ -29,7 +36,7 @@ internal sealed class PhysicalLogDirectory(string path) : ILogDirectory
     }
 
     public ILogFile Open(string name)
-        => new PhysicalLogFile(File.OpenHandle(Full(name), FileMode.Open, FileAccess.ReadWrite, FileShare.Read));
+        => new PhysicalLogFile(this, File.OpenHandle(Full(name), FileMode.Open, FileAccess.ReadWrite, FileShare.Read));
 
     public byte[] ReadAll(string name) => File.ReadAllBytes(Full(name));
 
@@ -41,11 +48,49 @@ internal sealed class PhysicalLogDirectory(string path) : ILogDirectory
 
     private string Full(string name) => System.IO.Path.Combine(Path, name);
 
-    private sealed class PhysicalLogFile(SafeFileHandle handle) : ILogFile
+    private SafeFileHandle CreateHandle(string name)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return File.OpenHandle(Full(name), FileMode.Create, FileAccess.ReadWrite, FileShare.Read);
+            }
+            catch (IOException error)
+            {
+                if (!TryMakeRoom(error, attempt)) throw;
+            }
+        }
+    }
+
+    /// <summary>Whether to repeat a failed call. Never used for fsync, whose repetition can hide lost pages.</summary>
+    private bool TryMakeRoom(IOException error, int attempt)
+    {
+        if (makeRoom is null || error.HResult != NoSpaceLeft || attempt == FullDiskAttempts) return false;
+        Thread.Sleep(FullDiskPause);
+        makeRoom();
+        return true;
+    }
+
+    private sealed class PhysicalLogFile(PhysicalLogDirectory directory, SafeFileHandle handle) : ILogFile
     {
         public long Length => RandomAccess.GetLength(handle);
 
-        public void Write(long position, ReadOnlySpan<byte> data) => RandomAccess.Write(handle, data, position);
+        public void Write(long position, ReadOnlySpan<byte> data)
+        {
+            for (int attempt = 1; ; attempt++)
+            {
+                try
+                {
+                    RandomAccess.Write(handle, data, position);
+                    return;
+                }
+                catch (IOException error)
+                {
+                    if (!directory.TryMakeRoom(error, attempt)) throw;
+                }
+            }
+        }
 
         public int Read(long position, Span<byte> buffer) => RandomAccess.Read(handle, buffer, position);
 
