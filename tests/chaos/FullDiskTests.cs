@@ -29,11 +29,11 @@ public sealed class FullDiskTests : IAsyncLifetime
     private async Task FailingArchiveAsync()
     {
         site.BreakRepository();
-        await site.WriteUntilAsync("the early warning", () => Cluster[1].HasProblemAsync("disk.low"));
+        await site.WriteUntilAsync("the early warning", () => site.HasProblemAsync(Cluster[1], "disk.low"));
         Assert.Contains("patroni_raft_disk_free_bytes{", (await Cluster[1].GetAsync("/metrics")).Body);
         await site.WriteUntilAsync("full disks to stop the writes", async () => (await Cluster.WhereAsync(IsFullAsync)).Length is var full
             && (full == 3 || (full == 2 && await Cluster.FindPrimaryAsync() is null)));
-        await site.UntilAsync("no full node to pass /replica without streaming", async () => await Cluster.WhereAsync(static async node =>
+        await site.UntilAsync("no full node to pass /replica without streaming", async () => await Cluster.WhereAsync(async node =>
             await IsFullAsync(node) && await node.PassesAsync("/replica") && !await node.StreamsAsync()) is []);
         site.RepairRepository();
         await RecoversAsync("failing archive");
@@ -47,7 +47,7 @@ public sealed class FullDiskTests : IAsyncLifetime
         ChaosNode primary = await Cluster.PrimaryAsync();
         await primary.SqlAsync("SELECT 1 FROM pg_create_logical_replication_slot('forgotten', 'test_decoding')");
         await FillAsync(primary, "slot forgotten");
-        await site.UntilAsync("the stopped node to list the slot", async () => await primary.HasProblemAsync("disk.wait")
+        await site.UntilAsync("the stopped node to list the slot", async () => await site.HasProblemAsync(primary, "disk.wait")
             && (await primary.GetAsync("/slots")).Body.Contains("forgotten", StringComparison.Ordinal));
         await site.CommandAsync("slots", "--drop", "forgotten", "--force");
         await RecoversAsync("forgotten slot");
@@ -100,5 +100,5 @@ public sealed class FullDiskTests : IAsyncLifetime
     private async Task<string[]> UnarchivedAsync() =>
         [.. ((await Cluster[1].GetAsync("/archive")).Json?["unarchived"]?.AsArray() ?? []).Select(static wal => (string)wal!["state"]!)];
 
-    private static Task<bool> IsFullAsync(ChaosNode node) => node.HasProblemAsync("disk.trouble");
+    private Task<bool> IsFullAsync(ChaosNode node) => site.HasProblemAsync(node, "disk.trouble");
 }

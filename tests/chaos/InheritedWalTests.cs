@@ -36,7 +36,7 @@ public sealed class InheritedWalTests : IAsyncLifetime
         foreach (ChaosNode standby in standbys) await site.CommandAsync("fence", standby.Name, "--force");
         last.DataDisk.Fill(leaveMegabytes: 4);
         await site.WriteUntilAsync("the primary to give up its lease", async () =>
-            await last.HasProblemAsync("disk.trouble")
+            await site.HasProblemAsync(last, "disk.trouble")
             && (await former.GetAsync("/state")).Json is { } state && state["leader"] is null);
         if (predecessorIsLost) former.KillAll();
         string segment = Path.Combine(last.DataDirectory, "pg_wal/pgsql_tmp.unarchived-wal", inherited);

@@ -60,6 +60,9 @@ internal sealed class SmallDiskCluster : IAsyncDisposable
         return condition();
     });
 
+    /// <summary>An agent that has used up its reserve exits, so the wait for its status must restart it too.</summary>
+    public Task<bool> HasProblemAsync(ChaosNode node, string code) => node.HasProblemAsync(code, Cluster.StartAll);
+
     /// <summary>Commits one row per WAL segment, on whichever node is the primary.</summary>
     public Task WriteUntilAsync(string what, Func<Task<bool>> condition) => UntilAsync(what, async () =>
     {

@@ -24,9 +24,15 @@ internal abstract partial class HarnessNode
             && (timeline is null || json["timeline"]?.ToString() == timeline);
 
     /// <summary>Waits for the node's status, and returns whether it has a problem with this code.</summary>
-    public async Task<bool> HasProblemAsync(string code) =>
-        (await Wait.ForAsync($"the status of {Name}", async () => (await GetAsync("/patroni")).Json))["raft"]?["problems"] is JsonArray problems
-            && problems.Any(problem => (string?)problem!["code"] == code);
+    public async Task<bool> HasProblemAsync(string code, Action? beforeRequest = null)
+    {
+        JsonNode status = await Wait.ForAsync($"the status of {Name}", async () =>
+        {
+            beforeRequest?.Invoke();
+            return (await GetAsync("/patroni")).Json;
+        });
+        return status["raft"]?["problems"] is JsonArray problems && problems.Any(problem => (string?)problem!["code"] == code);
+    }
 
     /// <summary>Asks this primary to hand over: to the candidate, or to whoever is elected.</summary>
     public Task<ApiAnswer> AskForSwitchoverAsync(HarnessNode? candidate, int seconds)
