@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Backups;
 
@@ -20,16 +21,27 @@ public static class DamageRules
         || FindingRules.LacksFiles(
             (findings ?? []).Where(finding => string.CompareOrdinal(finding.Label, backup.Label) <= 0));
 
+    /// <summary>Whether a listing of the backup's archive lacks WAL that the backup needs to become consistent.</summary>
+    public static bool LacksWal(StoredBackup backup, ArchiveInventory? archive)
+    {
+        if (archive is null || archive.Id != backup.ArchiveId
+            || SegmentRange.Parse(backup.FirstSegment, archive.SegmentBytes) is not { } first) return false;
+        long end = (long)((backup.End.Value + (ulong)archive.SegmentBytes - 1) / (ulong)archive.SegmentBytes);
+        return !archive.Segments.Contains(first with { End = Math.Max(end, first.End) });
+    }
+
     /// <summary>The backup that must survive an expiry, or null if all backups are damaged.</summary>
     /// <param name="present">The backups whose files exist, oldest first.</param>
     /// <param name="own">Those that lead to the primary's data, newest first.</param>
     /// <param name="findings">The findings of the runs.</param>
+    /// <param name="canRestore">Excludes further backups.</param>
     public static StoredBackup? LastGood(
-        IReadOnlyList<StoredBackup> present, IEnumerable<StoredBackup> own, ImmutableArray<BackupFinding>? findings)
+        IReadOnlyList<StoredBackup> present, IEnumerable<StoredBackup> own, ImmutableArray<BackupFinding>? findings,
+        Func<StoredBackup, bool>? canRestore = null)
     {
         StoredBackup[] failed = [.. Failed(present, findings)];
-        StoredBackup[] candidates = [.. own.Concat(present.Reverse()).Where(backup =>
-            !backup.HasPageErrors && !LacksFiles(backup, findings) && failed.All(one => one.Label != backup.Label))];
+        StoredBackup[] candidates = [.. own.Concat(present.Reverse()).Where(backup => canRestore?.Invoke(backup) != false
+            && !backup.HasPageErrors && !LacksFiles(backup, findings) && failed.All(one => one.Label != backup.Label))];
         // The damage of a differential backup can be in the files of its full backup, but a suspect backup is better than none.
         return candidates.FirstOrDefault(backup => failed.All(one => one.FullLabel != backup.FullLabel))
             ?? candidates.FirstOrDefault(backup => failed.All(one => one.Label != backup.FullLabel));
@@ -39,7 +51,9 @@ public static class DamageRules
     /// The last good backup from before the failed verifications, or null. The cause may be on the primary, and then
     /// the new backups have it too. Only the next verification can tell, so nothing is held without a schedule for one.
     /// </summary>
-    public static StoredBackup? LastGoodBeforeFailure(IReadOnlyList<StoredBackup> present, IEnumerable<StoredBackup> own, ClusterState state)
+    public static StoredBackup? LastGoodBeforeFailure(
+        IReadOnlyList<StoredBackup> present, IEnumerable<StoredBackup> own, ClusterState state,
+        Func<StoredBackup, bool>? canRestore = null)
     {
         if (state.Backups is not { } backups || string.IsNullOrEmpty(state.Settings.Backup.VerifySchedule)) return null;
         BackupRun? last = backups.Runs.LastOrDefault(static run =>
@@ -50,7 +64,7 @@ public static class DamageRules
         string? first = Failed(present, backups.Findings).Select(static backup => backup.Label)
             .FirstOrDefault(label => string.CompareOrdinal(label, verified) >= 0);
         bool IsEarlier(StoredBackup backup) => first is not null && string.CompareOrdinal(backup.Label, first) <= 0;
-        return LastGood([.. present.Where(IsEarlier)], own.Where(IsEarlier), backups.Findings);
+        return LastGood([.. present.Where(IsEarlier)], own.Where(IsEarlier), backups.Findings, canRestore);
     }
 
     private static IEnumerable<StoredBackup> Failed(IEnumerable<StoredBackup> present, ImmutableArray<BackupFinding>? findings) =>

@@ -35,6 +35,28 @@ public sealed class ExpiryTests
     });
 
     [Fact]
+    public Task A_backup_without_its_WAL_replaces_no_good_backup() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        string repository = Path.Combine(cluster.Root, "repository"), history = $"{repository}/backup/main/backup.history";
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await cluster.SetUpAsync(a, "--repo", repository);
+        await cluster.BackupAsync(a, "now", "--full");
+        string[] labels = BackupSteps.FullBackups(repository);
+
+        // As in a full repository, the backup that would close the gap cannot succeed.
+        await Shell.MustAsync("chmod", "0", Directory.GetDirectories(history).Max()!);
+        string segment = File.ReadLines($"{repository}/backup/main/{labels[1]}/backup.manifest")
+            .First(static line => line.StartsWith("backup-archive-stop=", StringComparison.Ordinal)).Split('"')[1];
+        File.Delete(Assert.Single(Directory.GetFiles($"{repository}/archive", $"{segment}-*", SearchOption.AllDirectories)));
+        Printed expiry = await BetweenRunsAsync(cluster, ["backup", "expire", "--force", "--keep", "1", "-c", a.File]);
+        await Shell.MustAsync("chmod", "-R", "u+rwX", history);
+
+        Assert.Contains(labels[0], BackupSteps.FullBackups(repository));
+        Assert.Contains($"backup expire --backup {labels[1]}", expiry.Error);
+    });
+
+    [Fact]
     public Task A_failed_expiry_and_deleted_files_are_problems_of_their_own() => SetupCluster.RunAsync(async cluster =>
     {
         SetupNode a = cluster["a"];

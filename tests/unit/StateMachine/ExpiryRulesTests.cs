@@ -154,6 +154,20 @@ public sealed class ExpiryRulesTests
         Assert.Equal(run, FindingRules.Recordable(run, cluster.State));
     }
 
+    [Theory]
+    [InlineData(0x5000028, 3, 6, false)]
+    [InlineData(0x5000028, 4, 9, true)]
+    [InlineData(0x5000028, 1, 5, true)]
+    [InlineData(0x5000000, 1, 5, false)]
+    public void Backup_needs_the_WAL_from_its_start_to_its_end(ulong end, long firstStored, long firstAbsent, bool lacksWal)
+    {
+        StoredBackup backup = stored[0] with { FirstSegment = "000000010000000000000003", End = new(end) };
+        var archive = new ArchiveInventory("15-1", 1 << 24, new(new SegmentRange(new(1), firstStored, firstAbsent)), [], []);
+
+        Assert.Equal(lacksWal, DamageRules.LacksWal(backup, archive));
+        Assert.False(DamageRules.LacksWal(backup, archive with { Id = "17-2" }));
+    }
+
     private ExpiryPlan Plan(ExpiryRequest request) => RetentionRules.Plan(cluster.State.Settings.Backup, stored,
         DamageRules.LastGood(stored, Enumerable.Reverse(stored), Backups.Findings), request, DateTimeOffset.UnixEpoch,
         DamageRules.LastGoodBeforeFailure(stored, Enumerable.Reverse(stored), cluster.State));
