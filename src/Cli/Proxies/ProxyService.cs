@@ -48,28 +48,25 @@ internal sealed record ProxyService(ProxyProgram Program, StockUnit Stock, bool 
         string digests = Digests();
         bool isRunning = await IsRunningAsync(cancellation);
         if (isRunning && DurableFile.TryRead(LoadedFile) == digests) return;
-        await LoadAsync(isRunning ? "reload" : "restart", digests, cancellation);
+        await ProxyProgram.SystemctlAsync([isRunning ? "reload" : "restart", Unit], cancellation);
+        DurableFile.Write(LoadedFile, digests);
         terminal.Output.WriteLine($"{(isRunning ? "Reloaded" : "Started")} the service {Unit}.");
     }
 
-    /// <summary>Reloads a running service, and returns true. A stopped one reads the files at its start.</summary>
+    /// <summary>Reloads a running service. A stopped one reads the files at its start.</summary>
+    /// <param name="confirm">Throws if the service does not run the new files. The reload then stays due.</param>
+    /// <param name="terminal">Receives the result.</param>
+    /// <param name="cancellation">Ends the work.</param>
     /// <exception cref="CliException">systemd refuses.</exception>
-    public async Task<bool> TryReloadAsync(Terminal terminal, CancellationToken cancellation)
+    public async Task ReloadAsync(Func<Task> confirm, Terminal terminal, CancellationToken cancellation)
     {
         string digests = Digests();
-        if (!await IsRunningAsync(cancellation))
+        if (await IsRunningAsync(cancellation))
         {
-            DurableFile.Write(LoadedFile, digests);
-            return false;
+            await ProxyProgram.SystemctlAsync(["reload", Unit], cancellation);
+            await confirm();
+            terminal.Output.WriteLine($"Reloaded the service {Unit}.");
         }
-        await LoadAsync("reload", digests, cancellation);
-        terminal.Output.WriteLine($"Reloaded the service {Unit}.");
-        return true;
-    }
-
-    private async Task LoadAsync(string verb, string digests, CancellationToken cancellation)
-    {
-        await ProxyProgram.SystemctlAsync([verb, Unit], cancellation);
         DurableFile.Write(LoadedFile, digests);
     }
 

@@ -15,7 +15,7 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
     private readonly Dictionary<string, string?> replaced = [];
 
     /// <summary>Returns why the update must wait for a later run, or null.</summary>
-    /// <exception cref="CliException">The update fails. The configuration is as before.</exception>
+    /// <exception cref="CliException">The update fails. The configuration files are as before.</exception>
     public async Task<string?> RunAsync(CancellationToken cancellation)
     {
         // Any member names all members. The leader may be one that this proxy does not know yet.
@@ -34,10 +34,14 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
         await files.RequireValidAsync(cluster, cancellation);
         try
         {
-            // The files come first, so that the cluster never records a CA or a member that this host could not store.
+            // The cluster must not record a CA or a member that HAProxy has not loaded.
             Replace(cluster);
+            await ReloadAsync(ProxyProgram.Haproxy, cluster, cancellation);
             if (registers) cluster = await RegisterAsync(cancellation);
-            await ReloadAsync(cluster, cancellation);
+            // PgBouncer is next, because it cannot look up roles from a change of its password until its reload.
+            await ReloadAsync(ProxyProgram.PgBouncer, cluster, cancellation);
+            await ReloadAsync(ProxyProgram.Haproxy, cluster, cancellation);
+            if (files.Directory is not null && replaced.Count > 0) terminal.Output.WriteLine("Reload the programs that read these files.");
             return null;
         }
         catch
@@ -74,14 +78,14 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
         return cluster;
     }
 
-    private async Task ReloadAsync(ProxyReply cluster, CancellationToken cancellation)
+    private async Task ReloadAsync(ProxyProgram program, ProxyReply cluster, CancellationToken cancellation)
     {
-        if (files.Directory is not null && replaced.Count > 0) terminal.Output.WriteLine("Reload the programs that read these files.");
-        // PgBouncer is first, because it cannot look up roles from a change of its password until its reload.
-        foreach (ProxyService service in files.Services.Reverse().Where(static service => service.HasUnloadedFiles))
-        {
-            if (!await service.TryReloadAsync(terminal, cancellation) || service.Program != ProxyProgram.Haproxy) continue;
+        if (files.Services.FirstOrDefault(one => one.Program == program) is not { HasUnloadedFiles: true } service) return;
+        await service.ReloadAsync(ConfirmAsync, terminal, cancellation);
 
+        async Task ConfirmAsync()
+        {
+            if (program != ProxyProgram.Haproxy) return;
             var patience = new Patience(TimeSpan.FromSeconds(30), terminal);
             while ((await ProxyStatus.ReadAsync(new("127.0.0.1", plan.StatusPort), cancellation)).Status?.Version != cluster.Host.Version())
                 await patience.PauseAsync("HAProxy does not run the new configuration", $"See 'journalctl -u {service.Unit}'.", cancellation);

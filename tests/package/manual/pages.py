@@ -266,6 +266,17 @@ def share_stock_units(walk):
                 f'systemctl daemon-reload && systemctl start {name}', host='node3')
 
 
+def fail_reload(walk):
+    """An update whose reload fails must not register the proxy, which would create the dropped schema again."""
+    files, drop_ins = '/etc/haproxy/patroni-raft', '/run/systemd/system/patroni-raft-haproxy.service.d'
+    walk.do(f"mkdir {drop_ins} && echo '[Service]\nExecReload=\nExecReload=false' >{drop_ins}/fail.conf\n"
+            f'systemctl daemon-reload && rm {files}/main.lua {files}/.loaded', host='node3')
+    walk.do("psql -c 'DROP SCHEMA patroni_raft CASCADE'", host='node2', user='postgres')
+    walk.until("patroni-raft proxy update 2>&1 | grep 'Restored the former'", host='node3')
+    walk.do("psql -XAtc \"SELECT to_regnamespace('patroni_raft') IS NULL\" | grep -x t", host='node2', user='postgres')
+    walk.do(f'rm -r {drop_ins} && systemctl daemon-reload', host='node3')
+
+
 def proxy(walk):
     # Debian starts both services when it installs them. RHEL's haproxy.cfg has an example on port 5000.
     stock = '/etc/haproxy/haproxy.cfg'
@@ -293,8 +304,8 @@ def proxy(walk):
     walk.call(lambda running: running.cluster.sql('DELETE FROM orders WHERE false', '10.34.0.3', 6432))
 
     # The timer restores the function and a file. It leaves a stopped service alone.
-    walk.do('systemctl stop patroni-raft-pgbouncer && rm /etc/haproxy/patroni-raft/main.lua', host='node3')
-    walk.do("psql -c 'DROP SCHEMA patroni_raft CASCADE'", host='node2', user='postgres')
+    walk.do('systemctl stop patroni-raft-pgbouncer', host='node3')
+    fail_reload(walk)
     walk.until("psql -c \"SELECT patroni_raft.pooler_login('')\"", host='node2', user='postgres')
     walk.do('systemctl start patroni-raft-proxy-update && ls /etc/haproxy/patroni-raft/main.lua', host='node3')
     walk.do('! systemctl is-active patroni-raft-pgbouncer', host='node3')
