@@ -46,6 +46,9 @@ public sealed record ProxyReply(
 
     /// <summary>Only for a proxy with PgBouncer, and only if the member's PostgreSQL answers.</summary>
     public PooledServer? Server { get; init; }
+
+    /// <summary>After an unattended registration, the error of each database that did not get the lookup function.</summary>
+    public IReadOnlyList<string>? SkippedDatabases { get; init; }
 }
 
 /// <summary>The PostgreSQL server behind a PgBouncer.</summary>

@@ -47,11 +47,14 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         if (request.Step == ProxyStep.Register) reply = reply with { Secrets = SecretsOf(reply.Host) };
         if (request.Step != ProxyStep.Describe)
         {
-            if (await ChangeRoleAsync(state, reply.Secrets) is { } error)
+            // One unusable database must not keep a proxy from following the members and the CAs.
+            List<string>? skipped = request.IsUnattended ? [] : null;
+            if (await ChangeRoleAsync(state, reply.Secrets, skipped) is { } error)
             {
                 await Reply.Text(context, 409, $"The role of PgBouncer cannot be changed: {error}. Remove the cause, and repeat the command.");
                 return;
             }
+            reply = reply with { SkippedDatabases = skipped };
             await api.Node.ProposeAsync(reply.Secrets is null ? new RemoveProxy(request.Address) : new SetProxy(reply.Host),
                 new("proxy", "", $"{context.Connection.RemoteIpAddress}", ""), api.Options.LogTimeout, context.RequestAborted);
         }
@@ -146,11 +149,11 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         };
     }
 
-    private async Task<string?> ChangeRoleAsync(ClusterState state, ProxyLogin? login)
+    private async Task<string?> ChangeRoleAsync(ClusterState state, ProxyLogin? login, List<string>? skipped)
     {
         string role = PoolerRoles.NameOf(node.Configuration.Scope, request.Address);
         if (login is not null && request.PoolerPort != 0)
-            return await PoolerRoles.CreateAsync(node.Postgres!, role, login.Password, request.InAllDatabases, context.RequestAborted);
+            return await PoolerRoles.CreateAsync(node.Postgres!, role, login.Password, request.InAllDatabases, context.RequestAborted, skipped);
         return ProxyRules.Find(state, request.Address) is { PoolerPort: not 0 } && !state.IsStandbyCluster
             ? await PoolerRoles.DropAsync(node.Postgres!, role, context.RequestAborted)
             : null;

@@ -70,6 +70,11 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
         ProxyReplyRules.Require(cluster, plan, isUnattended: true);
         files.WriteSecrets(cluster, isMember: plan.Token.Length == 0, terminal);
         terminal.Output.WriteLine($"Registered the proxy at {plan.Address} again.");
+        foreach (string failure in cluster.SkippedDatabases ?? [])
+        {
+            terminal.Error.WriteLine($"Warning: PgBouncer's lookup function cannot be created {failure}. Logins to that "
+                + "database may fail. Remove the cause, and run 'patroni-raft proxy setup' on this host.");
+        }
         if (Changed(cluster).Any())
         {
             await files.RequireValidAsync(cluster, cancellation);

@@ -26,8 +26,10 @@ public static class PoolerRoles
     /// <param name="password">Its password.</param>
     /// <param name="inAllDatabases">Whether PgBouncer is too old to run its query in one fixed database.</param>
     /// <param name="cancellation">Ends the work.</param>
+    /// <param name="skipped">If given, it receives the errors in other databases than the agent's, and the work continues.</param>
     public static Task<string?> CreateAsync(
-        PostgresSettings settings, string role, string password, bool inAllDatabases, CancellationToken cancellation) =>
+        PostgresSettings settings, string role, string password, bool inAllDatabases, CancellationToken cancellation,
+        ICollection<string>? skipped = null) =>
         RunAsync(settings, async connection =>
         {
             await Users.EnsureAsync(connection, new() { Username = Group }, "NOLOGIN", cancellation);
@@ -37,8 +39,11 @@ public static class PoolerRoles
             foreach (string database in inAllDatabases ? await ListDatabasesAsync(connection, cancellation) : [settings.Database])
             {
                 PostgresSettings target = settings with { Database = database };
-                if (await RunAsync(target, other => CreateFunctionAsync(other, target, cancellation), cancellation) is { } error)
-                    return $"in the database {database}: {error}";
+                if (await RunAsync(target, other => CreateFunctionAsync(other, target, cancellation), cancellation) is not { } error)
+                    continue;
+                string failure = $"in the database {database}: {error}";
+                if (skipped is null || database == settings.Database || cancellation.IsCancellationRequested) return failure;
+                skipped.Add(failure);
             }
             return null;
         }, cancellation);

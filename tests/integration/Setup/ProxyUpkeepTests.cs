@@ -43,9 +43,13 @@ public sealed class ProxyUpkeepTests
 
         await a.SqlAsync("DROP SCHEMA patroni_raft CASCADE");
         await UpdateAsync(proxy);
+        await a.SqlAsync("CREATE DATABASE unusable");
+        await a.SqlAsync("UPDATE pg_database SET datcollate = 'absent' WHERE datname = 'unusable'");
         await a.SqlAsync("CREATE DATABASE bare TEMPLATE template0");
         // Only a PgBouncer before 1.21 needs the function there.
-        Assert.Equal(0, (await proxy.TryUpdateAsync()).ExitCode);
+        Printed updated = await proxy.TryUpdateAsync();
+        Assert.Equal((0, updated.Output.Contains("Registered")), (updated.ExitCode, updated.Error.Contains("database unusable")));
+        await a.SqlAsync("DROP DATABASE unusable");
         foreach (string database in new[] { "postgres", "bare" })
             Assert.Equal("1\n", (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT 1", $"user=app password=app dbname={database}")).Output);
 
