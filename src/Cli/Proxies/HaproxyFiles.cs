@@ -6,8 +6,10 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Cli.Proxies;
 
 /// <summary>Renders the configuration of HAProxy for one cluster. All names begin with the cluster's, so clusters can share a host.</summary>
-internal sealed partial class HaproxyFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster)
+internal sealed partial class HaproxyFiles(string scope, string directory, ProxyPlan plan, ProxyReply cluster, HostAddresses addresses)
 {
+    public const string Suffix = ".cfg";
+
     private const int StatusConnections = 100, ConnectionsPerMember = 8;
 
     /// <summary>The bytes that follow the length in PostgreSQL's CancelRequest.</summary>
@@ -15,7 +17,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 
     private readonly string prefix = NameOf(scope);
 
-    public string ConfigurationFile => Path.Combine(directory, $"{prefix}.cfg");
+    public string ConfigurationFile => Path.Combine(directory, prefix + Suffix);
 
     private string ScriptFile => Path.Combine(directory, $"{prefix}.lua");
 
@@ -42,7 +44,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 
     private static string Bind(int port) => Socket.OSSupportsIPv6 ? $"bind :::{port} v4v6" : $"bind :{port}";
 
-    private static string Server(string name, string host, int port) => $"server {name} {host}:{port}";
+    private string Server(string name, string host, int port) => $"server {name} {host}:{port}{addresses.OptionFor(host)}";
 
     private string Clients() => $$"""
         global

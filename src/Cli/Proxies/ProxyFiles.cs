@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
@@ -14,10 +15,11 @@ namespace Patroni.Raft.Cli.Proxies;
 /// <param name="Services">The services that read the files. Empty with <c>--directory</c>.</param>
 internal sealed record ProxyFiles(string Scope, ProxyPlan Plan, string? Directory, IReadOnlyList<ProxyService> Services)
 {
+    private readonly HostAddresses addresses = new(FileOf(Scope, Directory, HaproxyFiles.Suffix), Dns.GetHostAddresses);
+
     public string PlanFile => PlanFileOf(Scope, Directory);
 
-    public static string PlanFileOf(string scope, string? directory) =>
-        Path.Combine(directory ?? ProxyProgram.Haproxy.Directory, HaproxyFiles.NameOf(scope) + ProxyPlan.Suffix);
+    public static string PlanFileOf(string scope, string? directory) => FileOf(scope, directory, ProxyPlan.Suffix);
 
     public static async Task<ProxyFiles> FindAsync(
         string scope, ProxyPlan plan, string? directory, bool wantsOwnUnits, CancellationToken cancellation)
@@ -37,7 +39,7 @@ internal sealed record ProxyFiles(string Scope, ProxyPlan Plan, string? Director
             : throw new CliException($"'pgbouncer --version' failed: {result.Describe()}. Install the package pgbouncer again.");
     }
 
-    public HaproxyFiles Haproxy(ProxyReply cluster) => new(Scope, Path.GetDirectoryName(PlanFile)!, Plan, cluster);
+    public HaproxyFiles Haproxy(ProxyReply cluster) => new(Scope, Path.GetDirectoryName(PlanFile)!, Plan, cluster, addresses);
 
     public PgBouncerFiles? Pooler(ProxyReply cluster) =>
         Plan.PoolerPort == 0 ? null : new(Scope, Directory ?? ProxyProgram.PgBouncer.Directory, Plan, cluster);
@@ -54,7 +56,7 @@ internal sealed record ProxyFiles(string Scope, ProxyPlan Plan, string? Director
         DirectoryInfo trial = System.IO.Directory.CreateTempSubdirectory("patroni-raft-proxy-");
         try
         {
-            var files = new HaproxyFiles(Scope, trial.FullName, Plan, cluster);
+            var files = new HaproxyFiles(Scope, trial.FullName, Plan, cluster, addresses);
             GeneratedFile global = ProxyUnits.HaproxyGlobal(trial.FullName);
             foreach (GeneratedFile file in files.Render().Append(global)) file.Write();
             string[] first = Services is [var haproxy, ..] ? ["-f", haproxy.IsShared ? haproxy.Program.StockPaths[0] : global.Path] : [];
@@ -111,4 +113,7 @@ internal sealed record ProxyFiles(string Scope, ProxyPlan Plan, string? Director
     {
         if (file.Write()) terminal.Output.WriteLine($"Wrote {file.Path}.");
     }
+
+    private static string FileOf(string scope, string? directory, string suffix) =>
+        Path.Combine(directory ?? ProxyProgram.Haproxy.Directory, HaproxyFiles.NameOf(scope) + suffix);
 }
