@@ -71,6 +71,9 @@ public static class LocalWal
         {
             HasLaterTimeline = timelines.From(own)
                 .Any(later => later > own && MayHaveRecords(dataDir, control, timelines.History(later), cancellation)),
+            HiddenEnd = !isCut && newest > own && wal.End < reader.History?.EndOf(own)
+                ? Readable(dataDir, control, new(own, Lsn.Max(from, wal.End)), own, long.MaxValue, cancellation).Wal.End
+                : default,
         }, isCut);
     }
 

@@ -211,6 +211,7 @@ internal static class ElectionDecisions
                 if (LaterWalRules.ReadFirst(view, server.Timeline) is { } first) return first;
                 var data = (PresentData)view.Data;
                 Lsn<ProvenEnd> end = LaterWalRules.EndOf(view, server, FormerWalRules.EndOf(view, server.Timeline, present));
+                if (LaterWalRules.WhyDeclines(view, server.Timeline, end) is { } later) return DeclineOnce(view, vacancy, later);
                 return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
                     new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end,
                         view.State.FeatureLevel >= FeatureLevels.ReplayLevel ? server.ReplayLsn : default, priority, server.History)

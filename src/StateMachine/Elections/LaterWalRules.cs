@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
@@ -31,11 +32,33 @@ internal static class LaterWalRules
         Applies(view, timeline) && !(view.Memory.Replication.Longest?.End.Timeline > timeline)
         && (!view.Traits.RestoresFromArchive || ArchivedWalRules.Need(view) == ArchiveNeed.None);
 
-    /// <summary>The position to stand with. An incomplete record after the fork must not look like divergence.</summary>
-    public static Lsn<ProvenEnd> EndOf(NodeView view, StandbyServer standby, Lsn<ProvenEnd> received) =>
-        HasNone(view, standby) && view.State.SwitchPointOf(standby.Timeline) is { } fork && Reading(view)!.End == fork
-            ? fork.As<ProvenEnd>()
-            : received;
+    /// <summary>
+    /// Why the member must not answer with this position, or null. A position up to the fork is a vote for every
+    /// candidate on the later timeline, also for one that lacks commits which this member has confirmed there.
+    /// </summary>
+    public static string? WhyDeclines(NodeView view, TimelineId timeline, Lsn end)
+    {
+        if (!Applies(view, timeline) || view.State.SwitchPointOf(timeline) is not { } fork || end > fork
+            || Fitness.AcceptsDataLoss(view.State, view.Self)) return null;
+        if (Reading(view)?.Failure is { } failure)
+            return $"the WAL files cannot be checked for commits of a later timeline: {failure}; make pg_wal readable";
+        bool hadLaterWal = view.Memory.Replication.Longest?.End is { } had && had.Timeline > timeline && had.Lsn > fork;
+        return hadLaterWal || Reading(view) is { HasLaterTimeline: true }
+            ? $"recovery is on timeline {timeline}, but this member may have confirmed commits of a later timeline; "
+                + "if recovery does not advance, put the missing WAL segment or history file back into pg_wal"
+            : null;
+    }
+
+    /// <summary>
+    /// The position to stand with. An incomplete record after the fork must not look like divergence. Hidden WAL counts,
+    /// because a winner restarts on its own timeline, and then replays that WAL.
+    /// </summary>
+    public static Lsn<ProvenEnd> EndOf(NodeView view, StandbyServer standby, Lsn<ProvenEnd> received)
+    {
+        if (!HasNone(view, standby)) return received;
+        ReadableWal wal = Reading(view)!;
+        return (wal.End == view.State.SwitchPointOf(standby.Timeline) ? wal.End : Lsn.Max(received, wal.HiddenEnd)).As<ProvenEnd>();
+    }
 
     private static bool Applies(NodeView view, TimelineId timeline) =>
         view is { State: { FeatureLevel: >= FeatureLevels.EvidenceLevel, IsStandbyCluster: false } state, Data: PresentData data }

@@ -63,6 +63,13 @@ public sealed record ReadableWal(TimelineId Timeline, Lsn End, Lsn? NextRecordEn
     /// </summary>
     public bool HasLaterTimeline { get; init; }
 
+    /// <summary>
+    /// The end of the replayed timeline's own files, if the reading ends before the fork to a later timeline; otherwise
+    /// invalid. A WAL receiver fetches the segment with the fork again under the later timeline's name, and recovery
+    /// prefers that file even if it is incomplete.
+    /// </summary>
+    public Lsn HiddenEnd { get; init; }
+
     /// <summary>Whether the files hold every complete record up to a received position.</summary>
     public bool Reaches(Lsn received) => End >= received || NextRecordEnd > received;
 }

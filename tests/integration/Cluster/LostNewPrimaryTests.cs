@@ -63,7 +63,7 @@ public sealed class LostNewPrimaryTests
     public Task In_quorum_mode_explain_reports_no_loss() => TestCluster.RunAsync(Options, async cluster =>
     {
         await cluster.ConfigureAsync("""{"synchronous_mode": "quorum", "synchronous_mode_strict": true}""");
-        await Wait.UntilAsync("two quorum standbys", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/quorum"))).Length == 2);
+        await AwaitQuorumStandbysAsync(cluster);
         await (await cluster.PrimaryAsync()).SqlAsync("CREATE TABLE rows AS SELECT generate_series(1, 100) AS id");
         TestNode lost = await cluster.ReplicaAsync();
         await RefuseReplicationAsync(cluster, lost);
@@ -82,6 +82,41 @@ public sealed class LostNewPrimaryTests
         Assert.Equal(("NothingAcknowledged", 0), ((string?)change["loss"]!["kind"], (int?)change["discarded"]![0]!["wal"]!["commits"]));
         Assert.Contains("timeline 2, which the cluster has abandoned", (string?)change["loss"]!["sentence"], StringComparison.Ordinal);
     });
+
+    /// <summary>Without the history file, the only standby with the last commit recovers to the fork and no further.</summary>
+    [Fact]
+    public Task A_standby_that_cannot_reach_its_commits_confirms_no_lagging_candidate() => TestCluster.RunAsync(Options, async cluster =>
+    {
+        await cluster.ConfigureAsync("""{"synchronous_mode": "quorum", "synchronous_mode_strict": true}""");
+        await AwaitQuorumStandbysAsync(cluster);
+        TestNode lagging = await cluster.PrimaryAsync(), lost = await cluster.ReplicaAsync();
+        TestNode complete = cluster.DataNodes.Single(node => node != lagging && node != lost);
+        // These processes would record the new timeline in the control file.
+        await SuspendAsync(complete, "checkpointer");
+        await SuspendAsync(complete, "background writer");
+        await lagging.AskForSwitchoverAsync(lost, Wait.Seconds);
+        await Wait.UntilAsync($"{lost.Name} to be the primary", lost.IsPrimaryAsync);
+        await cluster.WholeAsync();
+        await AwaitQuorumStandbysAsync(cluster);
+        await SuspendAsync(lagging, "walreceiver");
+        await lost.SqlAsync("CREATE TABLE rows AS SELECT generate_series(1, 100) AS id");
+
+        foreach (TestNode node in new[] { lost, complete, lagging }) node.Crash();
+        string history = Path.Combine(complete.DataDirectory, "pg_wal", "00000002.history"), aside = Path.Combine(cluster.Root, "history");
+        File.Move(history, aside);
+        complete.Start();
+        lagging.Start();
+
+        await cluster.LeaderlessAsync("may have confirmed commits of a later timeline");
+        File.Move(aside, history);
+        Assert.Equal(100L, await (await cluster.PrimaryAsync()).SqlAsync("SELECT count(*) FROM rows"));
+    });
+
+    private static Task AwaitQuorumStandbysAsync(TestCluster cluster) => Wait.UntilAsync("two quorum standbys", async () =>
+        (await cluster.WhereAsync(static node => node.PassesAsync("/quorum"))).Length == 2);
+
+    private static async Task SuspendAsync(TestNode node, string type) => ProcessControl.Signal(
+        await node.SqlAsync<int>($"SELECT pid FROM pg_stat_activity WHERE backend_type = '{type}'"), ProcessControl.SigStop);
 
     /// <summary>Switches over to a member that refuses replication connections.</summary>
     private static async Task PromoteAloneAsync(TestCluster cluster, TestNode candidate)

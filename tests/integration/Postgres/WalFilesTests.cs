@@ -54,6 +54,8 @@ public sealed class WalFilesTests
         await using TestInstance primary = await TestInstance.PrimaryAsync("a");
         await using TestInstance server = await TestInstance.StandbyOfAsync(primary, "b");
         ControlData control = await server.ControlAsync();
+        Lsn earlier = await WriteAsync(primary, 100), last = await WriteAsync(primary, 20_000);
+        await Wait.UntilAsync("the replay", async () => await LsnAsync(server, "pg_last_wal_replay_lsn()") >= last);
         Lsn fork = (await server.PromoteAsync()).History.Ancestors[^1].SwitchPoint;
         Lsn inNextSegment = await LsnAsync(server, "SELECT pg_logical_emit_message(true, 'test', 'x') FROM pg_switch_wal()");
         await server.StopAsync(StopMode.Immediate);
@@ -62,6 +64,11 @@ public sealed class WalFilesTests
         Assert.True(HasLaterTimeline());
         CutAt(new(inNextSegment.Value - (inNextSegment.Value % (ulong)control.WalSegmentSizeBytes)));
         Assert.False(HasLaterTimeline());
+
+        // Recovery reads the file of the new timeline, although that of the old one is longer.
+        CutAt(earlier);
+        var wal = LocalWal.Readable(server.Settings.DataDir, control, new(new(1), earlier), target: default, long.MaxValue, default).Wal;
+        Assert.Equal((earlier, fork), (wal.End, wal.HiddenEnd));
 
         bool HasLaterTimeline() => LocalWal
             .Readable(server.Settings.DataDir, control, new(new(1), fork), target: new(1), long.MaxValue, default)

@@ -1,5 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Observations;
@@ -173,6 +175,35 @@ public sealed class LostNewPrimaryTests
 
         Assert.Null(PartialOfWinner("b"));
         Assert.Equal("000000010000000000000003", PartialOfWinner("c"));
+    }
+
+    [Theory]
+    [InlineData(true, null, null)]
+    [InlineData(false, "Input/output error", null)]
+    [InlineData(false, null, "b")]
+    public void A_standby_that_may_have_unreachable_later_WAL_confirms_no_candidate(bool hasLater, string? failure, string? winner)
+    {
+        TestCluster cluster = Vacated(standbys: 2, quorum: 1);
+        Answer(cluster, "a", new(new(1), new(2000), null) { HasLaterTimeline = hasLater, Failure = failure });
+        cluster.Accept(cluster.Stand("b", 2100, timeline: 2, history: TestCluster.Fork(1, 2000)));
+        Assert.Equal(winner, cluster.State.Leader?.Value);
+    }
+
+    [Fact]
+    public void WAL_behind_an_incomplete_segment_of_the_lost_timeline_counts()
+    {
+        TestCluster cluster = Vacated(standbys: 2, quorum: 1);
+        Answer(cluster, "a", new(new(1), new(1500), null) { HiddenEnd = new(2000) });
+        cluster.Accept(cluster.Stand("b", 1800) with { HasNoLaterWal = true });
+        Assert.Equal("a", cluster.State.Leader?.Value);
+    }
+
+    /// <summary>Lets a disconnected standby on timeline 1 answer the election after this reading of its files.</summary>
+    private static void Answer(TestCluster cluster, string name, ReadableWal wal)
+    {
+        var view = cluster.View(new(name), new StandbyServer(new(1), new(wal.End.Value), new(wal.End.Value), null, false, []));
+        view = view.WithReading(new(wal, wal.End, view.NowMs, view.NowMs, view.NowMs));
+        cluster.Accept(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command);
     }
 
     private static void PromoteFromParent(TestCluster cluster)
