@@ -290,6 +290,21 @@ tests:
         exp_samples:
           - {labels: '{alertname="PatroniRaftPostgresDown",name="n2"}', value: 1}
 
+  - name: a standby has another virtual IP, and in cluster b it becomes the primary
+    interval: 15s
+    input_series:
+      - {series: 'patroni_raft_vip{scope="a",name="n1",address="10.0.0.10"}', values: '1x20'}
+      - {series: 'patroni_raft_vip{scope="a",name="n2",address="10.0.0.11"}', values: '0x20'}
+      - {series: 'patroni_raft_condition{scope="a",name="n2",code="vip.differs",status="problem",level="warning"}', values: '1x20'}
+      - {series: 'patroni_raft_vip{scope="b",name="n1",address="10.0.0.10"}', values: '1 0x19'}
+      - {series: 'patroni_raft_vip{scope="b",name="n2",address="10.0.0.11"}', values: '0 1x19'}
+      - {series: 'patroni_raft_condition{scope="b",name="n1",code="vip.differs",status="problem",level="warning"}', values: '1x20'}
+    promql_expr_test:
+      - expr: count by (scope, address) (ALERTS{alertname="PatroniRaftAddressLost"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{scope="b",address="10.0.0.10"}', value: 1}
+
   - name: archive_command fails
     interval: 15s
     input_series:

@@ -39,7 +39,14 @@ groups:
           description: No failover is possible. Except in failsafe mode or a cluster pause, the primary stops when its lease expires. Run `patroni-raft raft status`, and start or reconnect a majority of the voters.
 
       - alert: PatroniRaftAddressLost
-        expr: sum by (scope, address) (patroni_raft_vip) != 1 unless on (scope) max by (scope) (patroni_standby_leader) == 1 unless on (scope) patroni_raft_cluster_stopped == 1
+        # An address that only a standby has in its file is no outage. The condition vip.differs reports it.
+        expr: >-
+          sum by (scope, address) (patroni_raft_vip) != 1
+          unless on (scope) max by (scope) (patroni_standby_leader) == 1
+          unless on (scope) patroni_raft_cluster_stopped == 1
+          unless on (scope, address) (
+            max by (scope, address) (max_over_time(patroni_raft_vip[1d])) == 0
+            and on (scope) patroni_raft_condition{code="vip.differs"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -335,7 +342,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.name }} of {{ $labels.scope }} has had a pending restart for a day"
-          description: "`patroni-raft list -e` shows the changed parameters. Apply them with `patroni-raft restart {{ $labels.scope }} {{ $labels.name }}`."
+          description: "`patroni-raft list -e` shows the changed parameters. Apply them with `patroni-raft restart {{ $labels.scope }} --rolling --pending`."
 
       - alert: PatroniRaftSlowCommits
         expr: histogram_quantile(0.99, sum by (scope, le) (rate(patroni_raft_commit_latency_seconds_bucket[5m]))) > 0.5
