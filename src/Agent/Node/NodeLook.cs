@@ -95,6 +95,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 Own = new(voter.Self, voter.Address, voter.Configuration.Current.RestApi.Url, PeerKind.Data),
                 Timers = applied.Clock,
                 LeadsGroup = voter.Raft.IsLeader,
+                IsOnlyVoter = voter.IsOnlyVoter,
                 NewerGeneration = voter.Raft.NewerGeneration,
                 Disconnected = voter.DisconnectedNonVoters(applied.State),
                 DiskProbe = voter.RaftProbe.Latest,

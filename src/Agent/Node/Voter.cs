@@ -72,6 +72,9 @@ internal sealed class Voter : IDisposable
     /// <summary>Cancelled when the agent ends.</summary>
     public CancellationToken Ending { get; }
 
+    /// <inheritdoc cref="StateMachine.Observations.RaftObservation.IsOnlyVoter"/>
+    public bool IsOnlyVoter => Raft is { IsLeader: true, Members: [var only] } && only.Equals(Raft.SelfEndPoint);
+
     /// <inheritdoc cref="StateMachine.Observations.RaftObservation.Disconnected"/>
     public IReadOnlySet<NodeName>? DisconnectedNonVoters(ClusterState state)
     {

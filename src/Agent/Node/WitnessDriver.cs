@@ -98,6 +98,7 @@ internal sealed partial class WitnessDriver : IDriver
                 { Site = applied.State.FeatureLevel >= FeatureLevels.CrossSiteLevel ? node.Site : null },
                 Timers = applied.Clock,
                 LeadsGroup = voter.Raft.IsLeader,
+                IsOnlyVoter = voter.IsOnlyVoter,
                 Disconnected = voter.DisconnectedNonVoters(applied.State),
                 DiskProbe = voter.RaftProbe.Latest,
                 UnderWay = voter.Proposer.UnderWay,

@@ -42,7 +42,7 @@ internal sealed class TlsRollout(FoundCluster cluster, Terminal terminal)
 
         (TlsMember holder, TlsReply newest) = all.MaxBy(static one => (one.Reply.State?.Serial, !one.Member.IsWitness));
         return newest.State is not { Signer.Key: null } ? newest.State : throw new CliException(
-            $"No database node has the key of the CA. To create a new CA, stop the agent of {holder.Name}, remove tls from its raft.data_dir, start it, and run 'patroni-raft tls enable'.");
+            $"No database node has the key of the CA. To create a new CA, stop the agent of {holder.Name}, move the directory tls out of its raft.data_dir, start it, and run 'patroni-raft tls enable'.");
     }
 
     /// <summary>

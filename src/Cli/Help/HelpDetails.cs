@@ -41,7 +41,7 @@ internal static class HelpDetails
         "expire" => "If PostgreSQL is still running on that node, this command causes split brain. "
             + "The command is refused if the leader is reporting, or if the lease will expire normally.",
         "force-new-cluster" => "Raft log entries that only the other voters have are lost. Stop all agents first. "
-            + "Empty raft.data_dir on each other node before that node joins again.",
+            + "The other nodes must join again, as docs/membership.md describes.",
         "restore" => "--to, --to-name and --latest restore a separate copy while the cluster keeps running. "
             + "Inspect the copy, then use --accept or --cancel. Without options, the command shows the state of the copy.",
         "sandbox" => "Without a command or a test option, the cluster runs until Ctrl-C. Otherwise each run starts a new cluster and injects faults. "

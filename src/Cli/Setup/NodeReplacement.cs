@@ -39,11 +39,12 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
 
     /// <summary>
     /// Whether this node has an emptied Raft directory, is no voter of the cluster, and could not join by itself. That is the state
-    /// of a former member after <c>force-new-cluster</c>. Changes nothing, and returns false if no member can tell.
+    /// of a former member after <c>force-new-cluster</c>, also if its agent has meanwhile started and created an empty log.
+    /// Changes nothing, and returns false if no member can tell.
     /// </summary>
     public async Task<bool> IsOutsideAsync(CancellationToken cancellation)
     {
-        if (!HostChecks.IsFirstStart(node)) return false;
+        if (RaftDirectory.WasRegistered(node.Raft.DataDirectory)) return false;
         try
         {
             TlsReply? tls = await Machine.FetchTlsAsync(node, members, cancellation);

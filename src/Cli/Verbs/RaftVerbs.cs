@@ -4,14 +4,13 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Raft;
-using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
 
-/// <summary><c>raft members|add|remove|transfer|status|password|force-new-cluster</c>: the consensus group beside PostgreSQL.</summary>
+/// <summary><c>raft members|add|remove|transfer|status|password</c>: the consensus group beside PostgreSQL.</summary>
 internal static class RaftVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
@@ -28,7 +27,7 @@ internal static class RaftVerbs
         var password = new Command("password", "Generate a random value for raft.password");
         password.SetAction(_ => terminal.Output.WriteLine(RaftPassword.Generate()));
         raft.Subcommands.Add(password);
-        raft.Subcommands.Add(ForceNew(client, terminal));
+        raft.Subcommands.Add(ForceNewClusterVerb.Create(client, terminal));
     }
 
     private static Command Members(ClientOptionSet client, Terminal terminal)
@@ -230,44 +229,6 @@ internal static class RaftVerbs
         {
             throw new CliException(aborting);
         }
-    }
-
-    private static Command ForceNew(ClientOptionSet client, Terminal terminal)
-    {
-        var file = new Argument<string?>("CONFIG")
-        { Description = "Configuration file of this node. The agent must be stopped", Arity = ArgumentArity.ZeroOrOne };
-        var name = new Option<string?>("--name")
-        {
-            Description =
-            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME"
-        };
-        var force = ClusterVerb.Force();
-        var command = new Command("force-new-cluster", "Recover from a lost quorum: make this stopped node the only voter") { file, name, force };
-        command.SetAction(async (parsed, _) =>
-        {
-            var read = ConfigurationLoader.Load(client.Node(parsed, parsed.GetValue(name), parsed.GetValue(file)) with { Witness = true });
-            var raft = read.Configuration?.Raft ?? throw new CliException(string.Join('\n', read.Problems));
-            if (!parsed.GetValue(force) && !terminal.Confirm(
-                $"{raft.SelfAddress} will be the only voter of a new generation of the Raft group: {VoterArithmetic.Describe(1)}.\n"
-                + "Raft log entries that only the other voters have will be lost. Stop all other agents now, "
-                + "and empty raft.data_dir on each of those nodes before it joins again.\n"
-                + $"Are you sure you want to make {raft.SelfAddress} the only voter?"))
-            {
-                throw new CliException("Aborting force-new-cluster");
-            }
-
-            try
-            {
-                var generation = await ForceNewCluster.RunAsync(raft.DataDirectory, RaftAddress.Parse(raft.SelfAddress.ToString()));
-                terminal.Output.WriteLine($"Success: {raft.SelfAddress} is the only voter of generation {generation}; start its agent now");
-                return 0;
-            }
-            catch (RaftStartException e)
-            {
-                throw new CliException(e.Message);
-            }
-        });
-        return command;
     }
 
     /// <summary>Only the group's leader changes its members; null when no node knows who that is.</summary>

@@ -10,7 +10,7 @@ namespace Patroni.Raft.Raft.Identity;
 internal sealed class NodeDirectory : IDisposable
 {
     internal const string LockName = "lock";
-    private const string NameFile = "name";
+    internal const string NameFile = "name";
     private readonly FileStream lockFile;
 
     private NodeDirectory(string path, FileStream lockFile, ILogDirectory? disk)
@@ -76,8 +76,9 @@ internal sealed class NodeDirectory : IDisposable
         }
     }
 
-    /// <summary>Reads what the directory is, and checks that it belongs to this address and is whole.</summary>
-    public NodeMeta? ReadMeta(EndPoint self)
+    /// <summary>Reads what the directory is, and checks that it is whole.</summary>
+    /// <param name="self">The address to which the directory must belong, or null for any.</param>
+    public NodeMeta? ReadMeta(EndPoint? self)
     {
         NodeMeta? meta;
         try
@@ -101,12 +102,15 @@ internal sealed class NodeDirectory : IDisposable
             throw new RaftStartException(RaftStartFailure.LogDamaged, e.Message, e);
         }
 
-        if (meta is not null && !meta.Self.Equals(self))
+        // A moved machine cannot be told from a copy, which would vote a second time.
+        if (meta is not null && self is not null && !meta.Self.Equals(self))
         {
             throw new RaftStartException(
                 RaftStartFailure.IdentityMismatch,
                 $"The Raft directory {Files.Path} belongs to {RaftAddress.Format(meta.Self)}, but raft.self_addr is {RaftAddress.Format(self)}."
-                + " To change an address, remove the member, empty the directory and join again.");
+                + " Keep that directory, because it holds the cluster's CA and backup settings. If the other members have a"
+                + " quorum, run 'patroni-raft join --replace TOKEN' here. If all machines have moved, run 'patroni-raft raft"
+                + " force-new-cluster --new-address' on the last primary; see 'Move all machines' in docs/membership.md.");
         }
 
         return meta;

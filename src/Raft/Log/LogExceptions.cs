@@ -8,6 +8,6 @@ internal sealed class LogDamagedException(string message) : IOException(message 
 {
     private const string Advice =
         " The agent cannot start with a damaged Raft log. If the other members have a quorum, remove this member with "
-            + "`patroni-raft raft remove`, empty its Raft directory and join again with raft.join. Otherwise, see the "
+            + "`patroni-raft raft remove`, move its Raft directory away and join again with raft.join. Otherwise, see the "
             + "recovery from a lost quorum in docs/membership.md.";
 }

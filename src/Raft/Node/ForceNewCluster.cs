@@ -8,16 +8,17 @@ namespace Patroni.Raft.Raft.Node;
 
 /// <summary>
 /// The way out of a lost quorum: offline, one surviving node becomes the only member of a new generation of the group. What the lost nodes
-/// had acknowledged and this one had not received is gone; the others must be emptied and joined again.
+/// had acknowledged and this one had not received is gone; the others must join again.
 /// </summary>
 public static class ForceNewCluster
 {
     /// <summary>Rewrites the member list of a stopped node to itself and raises the generation.</summary>
     /// <param name="dataDirectory">The node's Raft directory.</param>
     /// <param name="self">Its advertised address.</param>
+    /// <param name="isNewAddress">Whether the directory may belong to another address, and now takes this one.</param>
     /// <returns>The new generation.</returns>
     /// <exception cref="RaftStartException">In use, damaged, or not a member's directory.</exception>
-    public static async Task<long> RunAsync(string dataDirectory, EndPoint self)
+    public static async Task<long> RunAsync(string dataDirectory, EndPoint self, bool isNewAddress = false)
     {
         // Not made by looking: a directory that root made in the wrong place would keep an agent out later.
         if (!Directory.Exists(dataDirectory))
@@ -28,7 +29,7 @@ public static class ForceNewCluster
         using var directory = NodeDirectory.Open(dataDirectory);
         try
         {
-            return await RewriteAsync(directory, self);
+            return await RewriteAsync(directory, self, isNewAddress);
         }
         finally
         {
@@ -36,9 +37,9 @@ public static class ForceNewCluster
         }
     }
 
-    private static async Task<long> RewriteAsync(NodeDirectory directory, EndPoint self)
+    private static async Task<long> RewriteAsync(NodeDirectory directory, EndPoint self, bool isNewAddress)
     {
-        if (directory.ReadMeta(self) is not { HasLog: true } meta)
+        if (directory.ReadMeta(isNewAddress ? null : self) is not { HasLog: true } meta)
         {
             throw NoLog(directory.Files.Path);
         }
@@ -74,7 +75,7 @@ public static class ForceNewCluster
             NonVoterMark.Requested.Save(directory.Files);
         }
 
-        (meta with { Identity = identity }).Write(directory.Files);
+        (meta with { Identity = identity, Self = self }).Write(directory.Files);
         return identity.Generation;
     }
 

@@ -23,6 +23,10 @@ public static class RaftDirectory
         (meta with { HasLog = true }).Write(directory.Files);
     }
 
+    /// <summary>Whether the node of this directory was ever registered in a cluster.</summary>
+    /// <param name="path"><c>raft.data_dir</c>.</param>
+    public static bool WasRegistered(string path) => File.Exists(Path.Combine(path, NodeDirectory.NameFile));
+
     /// <summary>Whether a running node holds the directory. Changes nothing there.</summary>
     /// <param name="path"><c>raft.data_dir</c>.</param>
     public static bool IsInUse(string path)

@@ -254,7 +254,7 @@ public sealed partial class RaftNode
 
     [LoggerMessage(Level = LogLevel.Error,
         Message = "This node ({Self}) was removed from the Raft group, whose Raft leader is {Leader}. Stop this agent. "
-            + "To join again, empty its Raft directory and start it with raft.join")]
+            + "To join again, move its Raft directory away and start it with raft.join")]
     private static partial void LogRemoved(ILogger logger, string self, string leader);
 
     [LoggerMessage(Level = LogLevel.Information,

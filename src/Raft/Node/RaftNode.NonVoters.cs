@@ -265,6 +265,6 @@ public sealed partial class RaftNode
 
     [LoggerMessage(Level = LogLevel.Error,
         Message = "The voters belong to another Raft group or generation, as after force-new-cluster. To join again, "
-            + "empty the Raft directory of this node and start it with raft.join")]
+            + "move the Raft directory of this node away and start it with raft.join")]
     private static partial void LogOtherGroup(ILogger logger);
 }

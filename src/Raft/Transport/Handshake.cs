@@ -101,7 +101,7 @@ internal sealed record Hello(ConnectionPurpose Purpose, GroupIdentity Identity, 
                 + $"{own.ClusterId}). Check the Raft addresses.",
             HandshakeAnswer.OtherGeneration =>
                 $"{peer} has Raft generation {theirs.Generation}, but this node has {own.Generation}. force-new-cluster "
-                    + "excluded the node with the lower generation: empty its Raft directory and join it again.",
+                    + "excluded the node with the lower generation: join that node again, as docs/membership.md describes.",
             HandshakeAnswer.OtherTransport =>
                 $"{peer} uses the transport "
                     + $"{((ConnectionPurpose)reader.Byte() is ConnectionPurpose.Http ? "http" : "tcp")}, but this node "

@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Archiving;
+using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
@@ -31,12 +32,30 @@ public static class ReadinessDecisions
         DiskDecisions.IsOverdue(view, view.Memory.Disks.Raft)
             // As a node with PostgreSQL does: a Raft leader that cannot write keeps its followers waiting.
             ? Decision.Do(NodeRule.DiskEnd, $"{view.Memory.Disks.Raft.Reason}; the witness exits so that it does not block the Raft group", new EndAgent(true))
-            : RefusalOf(view) is { } refusal ? Decision.Do(refusal.Rule, refusal.Reason, new EndAgent(true))
-            : Decision.Wait(NodeRule.WitnessSteady, $"no action. I am ({view.Self}), a witness");
+            : Unregistrable(view) ?? Decision.Wait(NodeRule.WitnessSteady, $"no action. I am ({view.Self}), a witness");
 
     internal static Decision? Unregistrable(NodeView view) => RefusalOf(view) is { } refusal
-        ? Decision.Do(refusal.Rule, refusal.Reason, view.MayBeWritable ? new Fence() : new EndAgent(true))
+        ? Moved(view) ?? Decision.Do(refusal.Rule, refusal.Reason, view.MayBeWritable ? new Fence() : new EndAgent(true))
         : null;
+
+    /// <summary>
+    /// After <c>force-new-cluster --new-address</c>, the only voter removes the registrations that are in the way of its new
+    /// address, and then registers like a new member. This needs no command that an earlier feature level lacks.
+    /// </summary>
+    private static Decision? Moved(NodeView view)
+    {
+        Peer own = view.Observed.Raft.Own;
+        if (view is not { Observed: { Raft.IsOnlyVoter: true, Agent.ShutdownRequested: false }, MayBeWritable: false, State.Generation: > 1 }
+            || !view.State.Peers.TryGetValue(view.Self, out Peer? known) || known.Kind != own.Kind
+            || known.RaftAddress == own.RaftAddress) return null;
+        if (view.State.Lease is { } lease && lease.Holder == view.Self)
+            return Busy(view) ?? LeaseDecisions.OfFormerGeneration(view, lease);
+
+        Peer stale = view.State.Peers.Values.FirstOrDefault(peer => peer.RaftAddress == own.RaftAddress) ?? known;
+        return Decision.Do(NodeRule.NodeMoved,
+            $"this node has moved to {own.RaftAddress}; removing the registration of {stale.Name} at {stale.RaftAddress}",
+            new Propose(new RemovePeer(stale.Name)));
+    }
 
     internal static Decision? ForeignData(NodeView view)
     {

@@ -15,6 +15,8 @@ public sealed record RaftObservation
     public required ExpiryTimers Timers { get; init; }
     /// <summary>Whether this node leads the Raft group.</summary>
     public bool LeadsGroup { get; init; }
+    /// <summary>Whether this node is the only voter of the Raft group.</summary>
+    public bool IsOnlyVoter { get; init; }
     /// <summary>The generation that <c>force-new-cluster</c> created without this node; 0 if none is known.</summary>
     public long NewerGeneration { get; init; }
     /// <summary>On the Raft leader: the non-voters that have not asked for the Raft log for a ttl; null if there are none.</summary>

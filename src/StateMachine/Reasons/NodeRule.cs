@@ -192,6 +192,7 @@ public sealed class NodeRule
     internal static readonly NodeRule LeaseFormerGeneration = new("lease.former-generation", RuleKind.Routine);
     internal static readonly NodeRule LeaseRelease = new("lease.release", RuleKind.Routine);
     internal static readonly NodeRule NodeKindChanged = new("node.kind-changed", RuleKind.Routine);
+    internal static readonly NodeRule NodeMoved = new("node.moved", RuleKind.Dependent);
     internal static readonly NodeRule NodeNameTaken = new("node.name-taken", RuleKind.Routine);
     internal static readonly NodeRule NodeNameUnusable = new("node.name-unusable", RuleKind.Routine);
     internal static readonly NodeRule NodeRenamed = new("node.renamed", RuleKind.Routine);

@@ -17,7 +17,8 @@ internal sealed class SetupNode(string root, string name)
     public string File => Path.Combine(root, name + ".yml");
     public string Data => Path.Combine(root, name + "-data");
     public string RaftDirectory => Path.Combine(root, name + "-raft");
-    public string Api => $"http://127.0.0.1:{ApiPort}";
+    public string Address { get; private set; } = "127.0.0.1";
+    public string Api => $"http://{Address}:{ApiPort}";
 
     /// <inheritdoc cref="SetupCluster.PostgresBinaries"/>
     public string PostgresBinaries { get; init; } = Product.PostgresBinaries;
@@ -45,7 +46,7 @@ internal sealed class SetupNode(string root, string name)
     public async Task<string?> SqlAsync(string sql, string? credentials = null)
     {
         credentials ??= $"Username={Configuration.Postgresql!.Superuser.Username};Password={Configuration.Postgresql.Superuser.Password}";
-        await using var connection = new NpgsqlConnection($"Host=127.0.0.1;Port={Port};Database=postgres;Pooling=false;{credentials}");
+        await using var connection = new NpgsqlConnection($"Host={Address};Port={Port};Database=postgres;Pooling=false;{credentials}");
         await connection.OpenAsync();
         await using var command = new NpgsqlCommand(sql, connection);
         return (await command.ExecuteScalarAsync())?.ToString();
@@ -54,6 +55,15 @@ internal sealed class SetupNode(string root, string name)
     /// <summary>Merges JSON into the configuration file.</summary>
     public void Edit(string json) =>
         System.IO.File.WriteAllText(File, SettingJson.Write(ConfigurationFiles.Read(File, [])!.Merge(SettingJson.ParseObject(json, [])!)));
+
+    /// <summary>Gives the stopped node another address. Its <c>raft.join</c> keeps the old addresses of the other nodes.</summary>
+    public void MoveTo(string address)
+    {
+        string text = System.IO.File.ReadAllText(File);
+        foreach (int port in new[] { Port, ApiPort, RaftPort }) text = text.Replace($"{Address}:{port}", $"{address}:{port}");
+        System.IO.File.WriteAllText(File, text);
+        Address = address;
+    }
 
     /// <summary>Starts the agent, as its service would.</summary>
     public void Start() => Product.StartLogged(root, File + ".log", Prefix, "run", File).Dispose();

@@ -51,6 +51,34 @@ public sealed class RegistrationTests
         Assert.Null(RegistrationRules.Of(cluster.State, new("b"), AddressOf(cluster, "b"), PeerKind.Data));
     }
 
+    [Fact]
+    public void Only_the_sole_voter_of_a_new_generation_replaces_its_registration()
+    {
+        TestCluster cluster = TestCluster.Led("a", "b", "c");
+        string address = AddressOf(cluster, "b");
+        NodeView Moved(bool isOnlyVoter)
+        {
+            NodeView view = View(cluster, "a", address);
+            RaftObservation raft = view.Observed.Raft with { IsOnlyVoter = isOnlyVoter, Own = view.Observed.Raft.Own with { RaftAddress = address } };
+            return view with { Observed = view.Observed with { Raft = raft } };
+        }
+        Effect Next() => Assert.Single(NodeDecisions.Decide(Moved(true)).Effects);
+
+        AssertEnds("node.name-taken", Moved(true));
+        cluster.Accept(new RaiseGeneration(2, "moved"));
+        AssertEnds("node.name-taken", Moved(false));
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(Moved(true).WithMayBeWritable(true)).Effects));
+
+        cluster.Accept(Assert.IsType<GiveAway>(Next()).Command);
+        // The new address was that of another member.
+        foreach (string stale in new[] { "b", "a" })
+        {
+            Assert.Equal(new RemovePeer(new(stale)), Assert.IsType<Propose>(Next()).Command);
+            cluster.Accept(new RemovePeer(new(stale)));
+        }
+        Assert.Null(ReadinessDecisions.RefusalOf(Moved(true)));
+    }
+
     [Theory]
     [InlineData("db-2", "db_2")]
     [InlineData("db.2", "db-2")]
