@@ -245,6 +245,14 @@ require_pgbouncer() {
   PGBOUNCER_SERVER=$1
 }
 
+# pg_cron and pgaudit for the distribution's PostgreSQL. Call it after require_postgres.
+require_extensions() {
+  [[ $PG_BIN_DIR =~ ^/usr/lib/postgresql/([0-9]+)/bin$ ]] || return 0
+  local major=${BASH_REMATCH[1]}
+  [ -e "$PG_BIN_DIR/../lib/pg_cron.so" ] && [ -e "$PG_BIN_DIR/../lib/pgaudit.so" ] ||
+    require_package "pg_cron and pgaudit" "postgresql-$major-cron" "postgresql-$major-pgaudit"
+}
+
 # A browser that opens the console; the tests look for the same names.
 require_browser() {
   local name

@@ -39,7 +39,7 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, b
     {
         try
         {
-            await using LocalServer server = LocalServer.Of(settings, null);
+            await using LocalServer server = LocalServer.ForPolling(settings, null);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             return await BrokenLibrary.FindAsync(server, connection, cancellation) is { AffectsAll: true };
         }
@@ -56,7 +56,7 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, b
         try
         {
             using QueryTimeout timeout = new(Limit, cancellation);
-            await using LocalServer server = LocalServer.Of(settings, Limit);
+            await using LocalServer server = LocalServer.ForPolling(settings, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             isLoggedIn = true;
             if (await BrokenLibrary.FindAsync(server, connection, timeout.Token) is { } library) Report(library);

@@ -44,6 +44,15 @@ public sealed class LocalServer : IAsyncDisposable
             () => SessionOptions.OfSuperuser(settings.DataDir, statementTimeout))
         { SkipsBrokenLibraries = true };
 
+    /// <summary>
+    /// The same for the recurring checks, which only read. pgaudit leaves these sessions out, because it would log half a
+    /// gigabyte a day. It still logs the agent's changes, and all other sessions of the superuser.
+    /// </summary>
+    internal static LocalServer ForPolling(PostgresSettings settings, TimeSpan? statementTimeout) =>
+        new(() => RunningAddress(settings, settings.Superuser), settings.Superuser, settings.Database,
+            () => SessionOptions.OfSuperuser(settings.DataDir, statementTimeout) + " -c pgaudit.log=none")
+        { SkipsBrokenLibraries = true };
+
     /// <summary>The same for a login that others will have, too.</summary>
     /// <param name="settings">Instance.</param>
     /// <param name="parameters">What every session would get.</param>

@@ -23,7 +23,7 @@ public sealed class StatusReader : IAsyncDisposable
         this.settings = settings;
         link = before?.link ?? new();
         link.Owner = this;
-        server = LocalServer.Of(settings, TimeSpan.FromSeconds(30));
+        server = LocalServer.ForPolling(settings, TimeSpan.FromSeconds(30));
     }
 
     /// <summary>One snapshot.</summary>

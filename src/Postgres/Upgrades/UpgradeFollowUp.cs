@@ -31,11 +31,27 @@ public static class UpgradeFollowUp
     public static async Task<string> AnalyzeAsync(PostgresSettings settings, int major, Action<string> reportStalled, CancellationToken cancellation)
     {
         List<string> findings = await PlannerStatistics.RebuildAsync(settings, major, AnalyzeLimit with { Report = reportStalled }, cancellation);
-        await foreach ((string database, List<string[]> rows) in OldCluster.QueryEachAsync(settings,
-            "SELECT quote_ident(name), installed_version, default_version FROM pg_available_extensions WHERE installed_version <> default_version ORDER BY 1",
-                cancellation))
-            findings.AddRange(rows.Select(row => $"in the database {database}, run ALTER EXTENSION {row[0]} UPDATE (from {row[1]} to {row[2]})"));
-        return string.Join('\n', findings);
+        return string.Join('\n', [.. findings, .. await AdviseOnExtensionsAsync(settings, cancellation)]);
+    }
+
+    /// <summary>What to do for each extension whose version is not the default. Some, such as pgaudit, ship no update scripts.</summary>
+    internal static async Task<List<string>> AdviseOnExtensionsAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        const string Outdated = """
+            SELECT quote_ident(name), installed_version, default_version, EXISTS (
+              SELECT FROM pg_extension_update_paths(name) WHERE source = installed_version AND target = default_version AND path IS NOT NULL
+            )::text
+            FROM pg_available_extensions WHERE installed_version <> default_version ORDER BY 1
+            """;
+        List<string> advice = [];
+        await foreach ((string database, List<string[]> rows) in OldCluster.QueryEachAsync(settings, Outdated, cancellation))
+        {
+            advice.AddRange(rows.Select(row => row[3] == "true"
+                ? $"in the database {database}, run ALTER EXTENSION {row[0]} UPDATE (from {row[1]} to {row[2]})"
+                : $"in the database {database}, {row[0]} has no update path from {row[1]} to {row[2]}; unless it stores data, "
+                    + $"run DROP EXTENSION {row[0]}; CREATE EXTENSION {row[0]}"));
+        }
+        return advice;
     }
 
     /// <summary>Deletes the directories that the switch has set aside.</summary>
