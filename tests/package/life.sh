@@ -28,7 +28,7 @@ add_rows() { sql "$(primary_among "$@")" "INSERT INTO orders SELECT generate_ser
 has_no_differences() {
   on "$1" 'sudo patroni-raft doctor' >"$dir/doctor"
   # The adopted server keeps its cluster_name until its first restart.
-  ! grep -E '^warning +failover-settings .*compared with|postgres-unit .*can stop' "$dir/doctor" | grep -v cluster_name
+  ! grep -E '^warning +failover-settings .*compared with|postgres-unit .*can stop|^warning +client-programs' "$dir/doctor" | grep -v cluster_name
 }
 
 # are_intact MAJOR HOST...: writes more rows, and checks the version, the rows, the inventory and the indexes on each host.
@@ -41,6 +41,7 @@ are_intact() {
     until_holds has_rows "$name" && [[ $(sql "$name" 'SHOW server_version') == "$major".* ]] || return
     inventory_of "$name" | diff "$dir/inventory" - || return
     on "$name" "cd / && sudo -u postgres /usr/lib/postgresql/$major/bin/pg_amcheck --heapallindexed shop" || return
+    on "$name" "sudo -iu postgres pg_dump --schema-only shop | grep 'Dumped by pg_dump version $major'" || return
   done
   has_no_differences "$1"
 }

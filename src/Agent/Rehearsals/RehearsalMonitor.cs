@@ -48,6 +48,9 @@ internal sealed class RehearsalMonitor(
         "check whether systemctl answers", ending);
     private readonly RehearsalJob proxies = new(instance.Jobs, "the rehearsal of the proxies", ProblemCodes.PoolerLogin,
         "check the network, and the load of the proxy hosts", ending);
+    private readonly RehearsalJob programs = new(instance.Jobs, "the check of the installed programs", ProblemCodes.OldBinaries,
+        "check the mounts of PostgreSQL's programs and of the agent's home directory", ending);
+    private readonly ProgramRehearsal installed = new();
     private readonly PathMonitor paths = new(instance, configuration, poolers, ending);
     private readonly StartRehearsal start = new();
     private readonly ExtensionSurvey extensions = new();
@@ -96,13 +99,16 @@ internal sealed class RehearsalMonitor(
         Continue(locations, async cancellation =>
             [await shared.FindAsync(state, [], cancellation) is { } found ? new(ProblemCodes.SharedLocation, found) : null]);
         Continue(units, cancellation => systemd.RunAsync(settings, cancellation));
+        // The first round is not delayed, because an operator may run pg_dump directly after a major upgrade.
+        if (mayStart && seen.Status is { ServerVersion: var version })
+            programs.Start(cancellation => installed.RunAsync(settings, version, cancellation), programs.Finished is null ? 0 : null);
         if (state.Proxies != knownProxies) proxies.Reset();
         knownProxies = state.Proxies;
         Continue(proxies, cancellation => ProxyRehearsal.RunAsync(poolers, configuration.Current, state, cancellation));
         ImmutableArray<RehearsalFailure> results =
         [
             .. server.Results, .. logins.Results, .. LookAtRepository(settings, state, mayStart), .. files.Results,
-            .. locations.Results, .. units.Results, .. proxies.Results,
+            .. locations.Results, .. units.Results, .. proxies.Results, .. programs.Results,
         ];
         bool needsRestart = !wasRestartInVain && server.Known.Confirmed.Any(static failure => failure.RestartHelps);
         needsRestartSinceMs = needsRestart ? needsRestartSinceMs ?? BootClock.NowMs : null;
@@ -164,6 +170,7 @@ internal sealed class RehearsalMonitor(
             wasRestartInVain |= LoginsFail;
             (postmaster, digests) = (running, null);
             server.Reset();
+            programs.Reset();
         }
         if (seen.Status is { } status && status.PostmasterStartTime != answeredStart)
             (answeredStart, wasRestartInVain) = (status.PostmasterStartTime, false);

@@ -42,6 +42,14 @@ public static class NodeChecklist
                 : $"{unit.Name} can stop PostgreSQL, or start a fenced primary; see 'Retire the old systemd unit' in docs/setup.md"))
             .DefaultIfEmpty(new("postgres-unit", Ok, "no other systemd unit can start or stop PostgreSQL"));
 
+    /// <summary>Checks that Debian's client programs reach the server, in its version.</summary>
+    public static async Task<Finding> OfClientsAsync(PgWrapper wrapper, int major, CancellationToken cancellation) =>
+        Of("client-programs", "psql and pg_dump reach the managed server in its version", Warning,
+            await wrapper.WhyMissedAsync(major, cancellation) is { } cause
+                ? $"for user {Environment.UserName}, {cause}; to use the managed server, make '{wrapper.Entry(major)}' the first line of "
+                    + wrapper.UserFile
+                : null);
+
     /// <summary>Checks the settings of a running PostgreSQL.</summary>
     public static IEnumerable<Finding> OfServer(ServerInventory server)
     {

@@ -78,6 +78,8 @@ internal static class InspectionEndpoints
         findings.AddRange(await Installation.ReadAsync(programs, cancellation) is { } installed
             ? InstallationChecks.Run(installed, server)
             : [Finding.NotChecked("postgres-version", $"postgres cannot be run in {programs}")]);
+        if (PgWrapper.Of(settings) is { } wrapper)
+            findings.Add(await NodeChecklist.OfClientsAsync(wrapper, server.Version / 10_000, cancellation));
         return (server, [.. findings, .. NodeChecklist.OfServer(server), await TlsChecklist.OfServerAsync(node.Configuration, settings, cancellation)]);
     }
 }

@@ -11,6 +11,9 @@ namespace Patroni.Raft.Postgres.Upgrades;
 /// <param name="config">The member's separate configuration directory, or null.</param>
 internal sealed class DebianClusters(string? config)
 {
+    /// <summary>The directory with a subdirectory for each version.</summary>
+    public const string Registry = "/etc/postgresql";
+
     private const string MainFile = "postgresql.conf";
     private const uint FirstUserObject = 16384;
     private static readonly EnumerationOptions Readable = new() { IgnoreInaccessible = true };
@@ -18,13 +21,17 @@ internal sealed class DebianClusters(string? config)
     /// <summary>The configuration directories that name a data directory.</summary>
     public string[] Naming(string data) =>
     [
-        .. from root in new[] { "/etc/postgresql", VersionOf(config) is null ? null : Path.GetDirectoryName(Path.GetDirectoryName(config)) }.Distinct()
-           where Directory.Exists(root)
-           from version in Directory.GetDirectories(root, "*", Readable)
-           from cluster in Directory.GetDirectories(version, "*", Readable)
-           where VersionOf(cluster) is not null && DataOf(cluster) is { } named && IsSame(named, data)
+        .. from root in new[] { Registry, VersionOf(config) is null ? null : Path.GetDirectoryName(Path.GetDirectoryName(config)) }.Distinct()
+           from cluster in Below(root)
+           where DataOf(cluster) is { } named && IsSame(named, data)
            select cluster,
     ];
+
+    /// <summary>Whether a registered cluster with tables is configured for another port.</summary>
+    public static bool HasDataOnAnotherPort(string registry, int port) => Below(registry).Any(cluster =>
+        DataOf(cluster) is { } data && Directory.Exists(data)
+        && (UserFileTrial.ValueOf(Path.Combine(cluster, MainFile), "port") ?? "5432") != $"{port}"
+        && !IsUnused(data, VersionOf(cluster)!.Value));
 
     /// <summary>Hides from Debian's tools every other configuration that names the data in use. A rollback writes the file again.</summary>
     public void Disown(string data)
@@ -55,6 +62,10 @@ internal sealed class DebianClusters(string? config)
 
     /// <summary>The version whose package owns a configuration directory, or null.</summary>
     public static int? VersionOf(string? cluster) => int.TryParse(Path.GetFileName(Path.GetDirectoryName(cluster)), out int version) ? version : null;
+
+    private static IEnumerable<string> Below(string? registry) => !Directory.Exists(registry) ? []
+        : Directory.GetDirectories(registry, "*", Readable).SelectMany(static version => Directory.GetDirectories(version, "*", Readable))
+            .Where(static cluster => VersionOf(cluster) is not null);
 
     private static void Disable(string cluster)
     {

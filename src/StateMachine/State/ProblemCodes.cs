@@ -37,6 +37,8 @@ public static class ProblemCodes
     public const string NotLoaded = "config.not-loaded";
     /// <summary>The primary has no free connection for applications.</summary>
     public const string NoConnections = "primary.no-connections";
+    /// <summary>A newer minor version of PostgreSQL is installed than the one that runs.</summary>
+    public const string OldBinaries = "postgres.old-binaries";
     /// <summary>A database approaches transaction ID wraparound.</summary>
     public const string Wraparound = "postgres.wraparound";
     /// <summary>A member has stopped reporting.</summary>

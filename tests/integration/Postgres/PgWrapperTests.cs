@@ -1,0 +1,82 @@
+using Patroni.Raft.Postgres.Setup;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Postgres;
+
+/// <summary>The line for Debian's pg_wrapper. tests/package/life.sh runs pg_dump through a major upgrade.</summary>
+public sealed class PgWrapperTests : IDisposable
+{
+    private readonly string home = Directory.CreateTempSubdirectory("wrapper").FullName;
+
+    private PgWrapper Wrapper => new("main", "/run/postgresql", 5544, home)
+    {
+        SharedFile = Path.Combine(home, "user_clusters"),
+        Registry = Path.Combine(home, "registry"),
+    };
+
+    private string[] Entries => File.Exists(Wrapper.UserFile)
+        ? [.. File.ReadLines(Wrapper.UserFile).Select(static line => line.Split('#')[0].Trim()).Where(static line => line.Length > 0)]
+        : [];
+
+    public void Dispose() => Directory.Delete(home, recursive: true);
+
+    [Fact]
+    public async Task Real_wrapper_follows_the_line()
+    {
+        int major = Directory.GetDirectories("/usr/lib/postgresql").Max(static path => int.Parse(Path.GetFileName(path)));
+        Assert.Contains("not to 5544", await Wrapper.WhyMissedAsync(major, default));
+        Wrapper.PointAt(major);
+        Assert.Null(await Wrapper.WhyMissedAsync(major, default));
+        Assert.Contains($"pg_dump has version {major}", await Wrapper.WhyMissedAsync(major + 1, default));
+    }
+
+    [Fact]
+    public void Own_line_follows_an_upgrade_and_comments_stay()
+    {
+        File.WriteAllText(Wrapper.UserFile, "# a note\r\n");
+        Wrapper.PointAt(15);
+        Wrapper.PointAt(17);
+        Assert.Equal(["17 /run/postgresql:5544 *"], Entries);
+        Assert.StartsWith("# a note\r\n", File.ReadAllText(Wrapper.UserFile));
+    }
+
+    [Fact]
+    public void Entries_of_the_operator_stay_in_effect()
+    {
+        File.WriteAllText(Wrapper.SharedFile, "# USER GROUP VERSION CLUSTER DATABASE\n* * 15 other *\n");
+        Wrapper.PointAt(17);
+        Assert.Empty(Entries);
+
+        File.Delete(Wrapper.SharedFile);
+        File.WriteAllText(Wrapper.UserFile, "15 other *");
+        Wrapper.PointAt(17);
+        Assert.Equal("15 other *", File.ReadAllText(Wrapper.UserFile));
+    }
+
+    [Fact]
+    public void Of_two_agents_the_one_on_the_default_port_has_the_line()
+    {
+        Wrapper.PointAt(15);
+        (Wrapper with { Scope = "second", Port = 5545 }).PointAt(15);
+        Assert.Equal(["15 /run/postgresql:5544 *"], Entries);
+        (Wrapper with { Scope = "third", Port = 5432 }).PointAt(16);
+        Wrapper.PointAt(15);
+        Assert.Equal(["16 /run/postgresql:5432 *"], Entries);
+    }
+
+    [Fact]
+    public void Registered_cluster_keeps_its_clients_unless_it_is_empty()
+    {
+        string data = Path.Combine(home, "data"), database = Path.Combine(data, "base/16384");
+        Directory.CreateDirectory(database);
+        File.WriteAllText(Path.Combine(data, "PG_VERSION"), "17\n");
+        File.WriteAllText(Path.Combine(Directory.CreateDirectory(Path.Combine(Wrapper.Registry, "17/main")).FullName, "postgresql.conf"),
+            $"data_directory = '{data}'\nport = 5433\n");
+        Wrapper.PointAt(17);
+        Assert.Empty(Entries);
+
+        Directory.Delete(database);
+        Wrapper.PointAt(17);
+        Assert.Single(Entries);
+    }
+}

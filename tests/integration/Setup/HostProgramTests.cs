@@ -1,0 +1,67 @@
+using System.Text.RegularExpressions;
+using Patroni.Raft.IntegrationTests.Backups;
+using Patroni.Raft.IntegrationTests.Sandbox;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>A production cluster with what the distribution's packages bring: extensions, and minor updates.</summary>
+public sealed class HostProgramTests
+{
+    [Fact]
+    public Task Recipe_for_pg_cron_and_pgaudit_runs_jobs_and_audits_the_superuser_but_no_polling() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+        await cluster.MustAsync(["join", SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options])), .. b.Options]);
+        await cluster.SetAsync(a, "ttl=30");
+        await a.SqlAsync("CREATE DATABASE app");
+        string[] recipe = ManualBlocks.Of("settings.md", "sh").Single(static block => block.Contains("pg_cron")).Replace("\\\n", "").Split('\n');
+        foreach (string line in recipe.Where(static line => line.StartsWith("patroni-raft ", StringComparison.Ordinal)))
+            await cluster.MustAsync([.. line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..], "-c", a.File]);
+
+        SetupNode primary = (await a.GetAsync("/primary")).Status == 200 ? a : b, standby = primary == a ? b : a;
+        await InAppAsync(primary, "CREATE EXTENSION pg_cron; CREATE EXTENSION pgaudit; CREATE ROLE app LOGIN");
+        await InAppAsync(primary, "CREATE TABLE runs (port text); GRANT INSERT ON runs TO app");
+        await InAppAsync(primary, "SELECT cron.schedule_in_database('job', '* * * * *', $$INSERT INTO runs VALUES (current_setting('port'))$$, 'app', 'app')");
+        await cluster.MustAsync("switchover", "--candidate", standby.Name, "--force", "-c", a.File);
+        await Wait.UntilAsync("a job on the new primary", async () =>
+            await InAppAsync(standby, $"SELECT count(*) > 0 FROM runs WHERE port = '{standby.Port}'") == "True", seconds: 150);
+
+        // The second job comes a minute after the first, so the period has a round of every recurring check.
+        int before = AuditRecords(primary).Length + AuditRecords(standby).Length;
+        await Wait.UntilAsync("a second job", async () =>
+            await InAppAsync(standby, $"SELECT count(*) > 1 FROM runs WHERE port = '{standby.Port}'") == "True", seconds: 150);
+        string[] records = [.. AuditRecords(primary), .. AuditRecords(standby)];
+        Assert.Contains(records, static record => record.Contains("SELECT count(*) > 1 FROM runs"));
+        string[] others = [.. records.Where(static record => !record.Contains(" runs "))];
+        Assert.True(records.Length - before - records.Count(static record => record.Contains("> 1 FROM runs")) < 30, string.Join('\n', others.TakeLast(40)));
+    });
+
+    [Fact]
+    public Task List_names_the_restart_after_a_minor_update() => SetupCluster.RunAsync(async cluster =>
+    {
+        string programs = cluster.PostgresBinaries = Directory.CreateDirectory(Path.Combine(cluster.Root, "bin")).FullName;
+        foreach (string file in Directory.GetFiles(Product.PostgresBinaries)) File.CreateSymbolicLink(Path.Combine(programs, Path.GetFileName(file)), file);
+        SetupNode a = cluster["a"];
+        await cluster.InitAsync(a);
+        string major = $"{int.Parse((await a.SqlAsync("SHOW server_version_num"))!) / 10_000}", postgres = Path.Combine(programs, "postgres");
+
+        File.Delete(postgres);
+        File.WriteAllText(postgres, $"#!/bin/sh\necho 'postgres (PostgreSQL) {major}.99'\n");
+        File.SetUnixFileMode(postgres, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        string command = await Wait.ForAsync("the advice", async () =>
+            Regex.Match(Regex.Replace((await cluster.MustAsync("status", "-c", a.File)).Output, @"\s+", " "), "'patroni-raft (restart [^']+)'")
+                is { Success: true } match ? match.Groups[1].Value : null);
+        Assert.Equal($"restart --rolling --pg-version {major}.99", command);
+        Assert.Contains(a.Name, (await cluster.MustAsync([.. command.Split(' '), "--check", "-c", a.File])).Output);
+    });
+
+    private static Task<string?> InAppAsync(SetupNode node, string sql) =>
+        node.SqlAsync(sql, $"Database=app;Username=postgres;Password={node.Configuration.Postgresql!.Superuser.Password}");
+
+    private static string[] AuditRecords(SetupNode node) =>
+    [
+        .. Directory.GetFiles(node.Configuration.Postgresql!.StateDirectory, "postgresql.log*").SelectMany(File.ReadLines)
+            .Where(static line => line.Contains("AUDIT:", StringComparison.Ordinal)),
+    ];
+}
