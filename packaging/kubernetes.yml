@@ -30,7 +30,7 @@ data:
     postgresql:
       listen: 0.0.0.0:5432
       data_dir: /var/lib/postgresql/data
-      bin_dir: /usr/lib/postgresql/15/bin
+      # There is no bin_dir, so the agent uses the PostgreSQL version of the image.
       authentication:
         superuser: {username: postgres}
         replication: {username: replicator}

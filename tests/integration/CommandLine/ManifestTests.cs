@@ -67,6 +67,13 @@ public sealed class ManifestTests : IDisposable
     }
 
     [Fact]
+    public void PostgreSQL_version_comes_from_the_image()
+    {
+        Assert.DoesNotContain("/usr/lib/postgresql", text);
+        Assert.Contains("\nENV PATH=/usr/lib/postgresql/${POSTGRES}/bin:", Repository.Read("packaging/Containerfile"));
+    }
+
+    [Fact]
     public void Every_name_leads_to_something()
     {
         foreach (JsonObject workload in objects.Where(static one => one["spec"]?["template"] is not null))
