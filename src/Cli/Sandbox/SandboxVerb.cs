@@ -32,6 +32,10 @@ internal sealed class SandboxVerb
         Text("--add", "FAULT,...", "Add these faults to the random ones of every run, such as lost-ack,blackhole");
     private readonly Option<string?> schedule = Text("--schedule", "SCHEDULE", "Inject exactly these faults, as FAULT[:DELAY[:DURATION]],... in seconds");
     private readonly Option<bool> failOnLoss = new("--fail-on-loss") { Description = "Fail a run that loses commits with asynchronous replication" };
+    private readonly Option<bool> failOnMiss = new("--fail-on-miss")
+    { Description = "Fail a run in which a fault has no effect, or comes after the end of the command" };
+    private readonly Option<bool> singleHost = new("--single-host")
+    { Description = "Point DATABASE_URL and the libpq variables at the port that follows the primary, as node-postgres needs" };
     private readonly Option<bool> noShrink = new("--no-shrink") { Description = "Do not search for a minimal failing schedule" };
     private readonly Option<bool> once = new("--once") { Description = "Do not repeat a command that ends before the last fault" };
     private readonly Option<bool> waitReady = new("--wait-ready") { Description = "Inject no fault until the command creates $SANDBOX_READY_FILE" };
@@ -42,7 +46,8 @@ internal sealed class SandboxVerb
     private readonly Argument<string[]> program = new("COMMAND")
     { Description = "The command to test, after --. It gets DATABASE_URL, SANDBOX_PRIMARY_URL and the libpq variables", Arity = ArgumentArity.ZeroOrMore };
 
-    private Option[] OfTest => [runs, seed, faults, only, add, schedule, failOnLoss, noShrink, once, waitReady, timeout, json, junit, logs];
+    private Option[] OfTest =>
+        [runs, seed, faults, only, add, schedule, failOnLoss, failOnMiss, singleHost, noShrink, once, waitReady, timeout, json, junit, logs];
 
     public static void AddTo(RootCommand root, Terminal terminal)
     {
@@ -70,7 +75,7 @@ internal sealed class SandboxVerb
         string[] command = CommandOf(parsed);
         if (command.Length == 0 && !OfTest.Any(option => IsGiven(parsed, option))) return null;
         Option? Among(params Option[] options) => options.FirstOrDefault(option => IsGiven(parsed, option));
-        if (command.Length == 0 && Among(once, waitReady, timeout) is { } idle) throw Invalid($"{idle.Name} needs a command after '--'.");
+        if (command.Length == 0 && Among(once, waitReady, timeout, singleHost) is { } idle) throw Invalid($"{idle.Name} needs a command after '--'.");
         if (IsGiven(parsed, schedule) && Among(seed, faults, only, add) is { } random) throw Invalid($"--schedule cannot be combined with {random.Name}.");
         if (parsed.GetValue(runs) == 0) throw Invalid("--runs must be at least 1.");
         if (parsed.GetValue(faults) > MostFaults) throw Invalid($"--faults must be at most {MostFaults}.");
@@ -87,6 +92,8 @@ internal sealed class SandboxVerb
             Once = parsed.GetValue(once),
             WaitsForReady = parsed.GetValue(waitReady),
             FailsOnLoss = parsed.GetValue(failOnLoss),
+            FailsOnMiss = parsed.GetValue(failOnMiss),
+            IsSingleHost = parsed.GetValue(singleHost),
             Shrinks = !parsed.GetValue(noShrink),
             Timeout = TimeSpan.FromSeconds(parsed.GetValue(timeout) ?? 600),
             JsonFile = parsed.GetValue(json),
@@ -94,7 +101,7 @@ internal sealed class SandboxVerb
             LogDirectory = parsed.GetValue(logs),
             ReplayOptions =
             [
-                .. new Option[] { config, binDirectory, transport, sites, port, listen, failOnLoss, once, waitReady, timeout }
+                .. new Option[] { config, binDirectory, transport, sites, port, listen, failOnLoss, failOnMiss, singleHost, once, waitReady, timeout }
                     .Where(option => IsGiven(parsed, option))
                     .SelectMany(option => parsed.GetResult(option)!.Tokens.Select(static token => token.Value).Prepend(option.Name)),
             ],

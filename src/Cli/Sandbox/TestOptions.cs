@@ -15,6 +15,8 @@ internal sealed record TestOptions
     public bool Once { get; init; }
     public bool WaitsForReady { get; init; }
     public bool FailsOnLoss { get; init; }
+    public bool FailsOnMiss { get; init; }
+    public bool IsSingleHost { get; init; }
     public bool Shrinks { get; init; }
     public TimeSpan Timeout { get; init; }
     public string? JsonFile { get; init; }

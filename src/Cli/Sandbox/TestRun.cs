@@ -117,16 +117,23 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
             say("  Waiting for the command to create $SANDBOX_READY_FILE.");
             if (await command.ReadyAsync(cancellation) is { } late) return late;
         }
+        Failure? miss = null;
         foreach (Fault fault in schedule)
         {
             await Task.Delay(TimeSpan.FromSeconds((double)fault.Delay), cancellation);
             SandboxNode primary = await cluster.RecoverAsync(cancellation);
             if (command.HasFailed) break;
             say($"  Injecting {fault.Name} on {primary.Name}." + (command.HasEnded ? " Warning: The command has already ended and misses this fault." : ""));
+            if (command.HasEnded) miss ??= new(Failure.FaultMissed, $"The command ended before the fault {fault.Name}.");
             await InjectAsync(fault, primary, workload, command, cancellation);
+            if (injected[^1].Result.IsMissed)
+                miss ??= new(Failure.FaultMissed, $"No client committed a write, so the fault {fault.Name} had no effect.");
         }
         if (options.Command.Count > 0 && !command.HasEnded) say($"  Waiting up to {options.Timeout.TotalSeconds:F0} s for the command to end.");
-        return await command.FinishAsync(cancellation);
+        Failure? failure = await command.FinishAsync(cancellation);
+        if (failure is { Code: Failure.CommandFailed, IsInRepetition: false } && injected.Count <= 1 && !options.IsSingleHost)
+            say("  The command failed early. If its driver rejects a URL with several hosts, as node-postgres does, add --single-host.");
+        return failure ?? (options.FailsOnMiss ? miss : null);
     }
 
     private async Task InjectAsync(Fault fault, SandboxNode primary, Workload workload, UserCommand command, CancellationToken cancellation)

@@ -27,7 +27,7 @@ internal sealed class TestSession(TestOptions options, Terminal terminal)
         // The command is repeated only while a fault is pending, so a replay needs that fault too.
         RunResult failed = Report.Runs[^1];
         Found([.. failed.Schedule.Take(failed.Faults.Count + (failure.IsInRepetition ? 1 : 0))]);
-        if (!options.Shrinks) return;
+        if (!options.Shrinks || failure.Code == Failure.FaultMissed) return;
         Say($"Run {Report.Runs.Count} failed: {failure.Message}");
         await Schedule.ShrinkAsync(Report.FailingSchedule!, async candidate =>
         {

@@ -76,7 +76,7 @@ internal sealed class UserCommand : IAsyncDisposable
         // Through the shell's exec, because .NET would look for the program in its own directory and the working directory before PATH.
         var start = new ProcessStartInfo("/bin/sh", ["-c", "exec \"$0\" \"$@\"", .. options.Command]);
         foreach (string name in ClientVariables.Removed) start.Environment.Remove(name);
-        foreach ((string name, string value) in ClientVariables.Of(cluster)) start.Environment[name] = value;
+        foreach ((string name, string value) in ClientVariables.Of(cluster, options.IsSingleHost)) start.Environment[name] = value;
         start.Environment["SANDBOX_READY_FILE"] = ReadyFile;
         start.Environment["SANDBOX_DONE_FILE"] = DoneFile;
         for (int execution = 1; ; execution++)

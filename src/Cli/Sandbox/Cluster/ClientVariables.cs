@@ -6,11 +6,11 @@ internal static class ClientVariables
     /// <summary>libpq prefers these variables to the sandbox's, so they could send a test to another database.</summary>
     public static IReadOnlyList<string> Removed { get; } = ["PGHOSTADDR", "PGSERVICE", "PGREQUIRESSL", "PGCHANNELBINDING", "PGSSLNEGOTIATION"];
 
-    public static OrderedDictionary<string, string> Of(SandboxCluster cluster)
+    public static OrderedDictionary<string, string> Of(SandboxCluster cluster, bool isSingleHost = false)
     {
         string Each(Func<SandboxNode, string> part) => string.Join(',', cluster.Nodes.Select(part));
         string hosts = string.Join(',', cluster.ClientPorts.Select(static port => $"127.0.0.1:{port}")), password = cluster.Password;
-        return new()
+        OrderedDictionary<string, string> variables = new()
         {
             ["DATABASE_URL"] = $"postgresql://postgres:{password}@{hosts}/postgres?target_session_attrs=read-write&connect_timeout=2",
             ["PGHOST"] = Each(static _ => "127.0.0.1"),
@@ -30,5 +30,10 @@ internal static class ClientVariables
             ["SANDBOX_API_PASSWORD"] = password,
             ["PATRONICTL_CONFIG_FILE"] = cluster.Plan.Directory.ClusterFile,
         };
+        if (!isSingleHost) return variables;
+        variables["DATABASE_URL"] = variables["SANDBOX_PRIMARY_URL"];
+        variables["PGHOST"] = variables["SANDBOX_PRIMARY_HOST"];
+        variables["PGPORT"] = variables["SANDBOX_PRIMARY_PORT"];
+        return variables;
     }
 }

@@ -9,6 +9,7 @@ internal sealed record Failure(string Code, string Message)
 {
     public const string TwoPrimaries = "two_primaries", LostCommits = "lost_commits", InconsistentData = "inconsistent_data";
     public const string NoRecovery = "no_recovery", CommandFailed = "command_failed", CommandTimeout = "command_timeout";
+    public const string FaultMissed = "fault_missed";
 
     /// <summary>Whether the command failed after an execution that had succeeded.</summary>
     public bool IsInRepetition { get; init; }
