@@ -28,7 +28,17 @@ public sealed record StateResponse(
     IReadOnlyDictionary<string, PeerInfo>? Peers = null,
     StandbyClusterInfo? StandbyCluster = null,
     [Doc("The running operation, in the format of the Raft snapshot.")] JsonElement? Operation = null,
-    [Doc("The latest major upgrade, in the format of the Raft snapshot.")] JsonElement? Upgrade = null);
+    [Doc("The latest major upgrade, in the format of the Raft snapshot.")] JsonElement? Upgrade = null,
+    IReadOnlyList<ProxyInfo>? Proxies = null);
+
+/// <summary>A host from <c>proxy setup</c>.</summary>
+public sealed record ProxyInfo(
+    string Address,
+    [Doc("The name that clients use.")] string Endpoint,
+    [Doc("HAProxy's port for the primary.")] int Port,
+    [Doc("The port of PgBouncer, if the proxy has one.")] int? PoolerPort,
+    [Doc("What the members find when they try the proxy: works, broken, never worked or unknown.")] string State,
+    [Doc("The members whose present addresses the proxy lacks.")] IReadOnlyList<string> MissingMembers);
 
 /// <summary>The WAL positions of the leader and of the replication slots, in bytes.</summary>
 public sealed record LeaderStatusInfo(

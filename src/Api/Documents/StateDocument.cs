@@ -1,6 +1,8 @@
 using System.Text.Json;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.StateMachine.Assessment;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 
@@ -35,10 +37,15 @@ internal static class StateDocument
             ? new(remote.Host, remote.SlotName, site?.Receiver, site?.LagBytes is null ? null : site.Timeline.Value, site?.LagBytes)
             : null,
         Operation: state.Operation is { } operation ? JsonSerializer.SerializeToElement(operation with { By = null }, StateJson.Default.Operation) : null,
-        Upgrade: state.Upgrade is { } upgrade ? JsonSerializer.SerializeToElement(upgrade, StateJson.Default.MajorUpgrade) : null);
+        Upgrade: state.Upgrade is { } upgrade ? JsonSerializer.SerializeToElement(upgrade, StateJson.Default.MajorUpgrade) : null,
+        Proxies: state.Proxies?.Select(proxy => Proxy(state, proxy)).ToList());
 
     public static IReadOnlyDictionary<string, string> Failsafe(ClusterState state) =>
         state.FailsafeTopology.ToDictionary(static entry => entry.Key.Value, static entry => entry.Value);
+
+    private static ProxyInfo Proxy(ClusterState state, ProxyHost proxy) => new(
+        proxy.Address, proxy.Endpoint, proxy.Port, proxy.PoolerPort == 0 ? null : proxy.PoolerPort, PathConditions.StateOf(state, proxy),
+        [.. ProxyRules.MissingIn(state, proxy).Select(static name => name.Value)]);
 
     private static FailoverKey Failover(HandoverRequest request) => new(
         Kind: request.Kind == HandoverKind.Switchover ? "switchover" : "failover",

@@ -78,6 +78,8 @@ public static class CommandLine
             RestoreVerb.AddTo(root, client, terminal);
             BackupVerbs.AddTo(root, client, terminal);
             SandboxVerb.AddTo(root, terminal);
+            ListVerbs.AddStatusTo(root, client, terminal);
+            HelpVerb.AddTo(root, terminal);
         }
         else
         {

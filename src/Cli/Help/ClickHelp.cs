@@ -45,6 +45,9 @@ internal sealed class ClickHelp(string program) : SynchronousCommandLineAction
             Definitions(text.Append("\nArguments:\n"), [.. command.Arguments.Select(a => (a.Name, a.Description ?? ""))]);
         }
 
+        // The product's own help begins with the everyday commands. patronictl has the options first.
+        bool hasCommandsFirst = command is RootCommand && program == ProgramName.Product;
+        if (hasCommandsFirst) AppendCommands(text, command);
         var options = command.Options.Where(o => !o.Hidden && o is not HelpOption).Select(o => (Names(o), o.Description ?? ""))
             .Append(("--help", "Show this message and exit.")).ToList();
         Definitions(text.Append("\nOptions:\n"), options);
@@ -53,7 +56,7 @@ internal sealed class ClickHelp(string program) : SynchronousCommandLineAction
             Definitions(text.Append("\nChecks:\n"), [.. ClusterChecks.All.Select(c => (c.Name, c.Description))]);
         }
 
-        AppendCommands(text, command);
+        if (!hasCommandsFirst) AppendCommands(text, command);
         if (examples.Count > 0)
         {
             text.Append("\nExamples:\n").AppendJoin("", examples.Select(example => $"  {program} {example}\n"));

@@ -50,7 +50,8 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         var removed = new Argument<string>("ADDRESS") { Description = "The address of the proxy" };
         var remove = new Command("remove", "Remove a proxy from the cluster. Run this on a member") { removed };
         remove.SetAction((parsed, stop) => RemoveAsync(parsed, NameOf(parsed.GetValue(removed), "ADDRESS")!, stop));
-        return new("proxy", "Give applications one address, with HAProxy and PgBouncer") { setup, update, remove };
+        return new("proxy", "Give applications one address, with HAProxy and PgBouncer")
+            { setup, ProxyListVerb.Create(client, terminal), update, remove };
     }
 
     private static string? NameOf(string? text, string option) => text is null || TlsSettings.IsName(text)

@@ -25,14 +25,23 @@ internal static class ListVerbs
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
+        root.Subcommands.Add(List("list", "List the Patroni members for a given Patroni", client, terminal));
+        root.Subcommands.Add(
+            Verb("topology", "Prints ASCII topology for given cluster", client, terminal, [], _ => MemberFormat.Topology, _ => false, _ => false, _ => null));
+    }
+
+    /// <summary>Adds <c>list</c> under the name that people type first.</summary>
+    public static void AddStatusTo(RootCommand root, ClientOptionSet client, Terminal terminal) =>
+        root.Subcommands.Add(List("status", "Show the members and their problems, as 'list' does", client, terminal));
+
+    private static Command List(string name, string description, ClientOptionSet client, Terminal terminal)
+    {
         var format = FormatOption();
         var extended = new Option<bool>("--extended", "-e") { Description = "Show some extra information" };
         var timestamp = new Option<bool>("--timestamp", "-t") { Description = "Print timestamp" };
         var site = ClusterVerb.Site();
-        root.Subcommands.Add(Verb("list", "List the Patroni members for a given Patroni", client, terminal, [extended, timestamp, site, format],
-            p => FormatOf(p.GetValue(format)), p => p.GetValue(extended), p => p.GetValue(timestamp), p => p.GetValue(site)));
-        root.Subcommands.Add(
-            Verb("topology", "Prints ASCII topology for given cluster", client, terminal, [], _ => MemberFormat.Topology, _ => false, _ => false, _ => null));
+        return Verb(name, description, client, terminal, [extended, timestamp, site, format],
+            p => FormatOf(p.GetValue(format)), p => p.GetValue(extended), p => p.GetValue(timestamp), p => p.GetValue(site));
     }
 
     private static Command Verb(string name, string description, ClientOptionSet client, Terminal terminal, IReadOnlyList<Option> own,

@@ -8,7 +8,7 @@ namespace Patroni.Raft.StateMachine.Assessment;
 /// Judges the applications' addresses by the reports of all members. The results are conditions of the cluster and no
 /// problems of a member, so no election and no health check reads them.
 /// </summary>
-internal static class PathConditions
+public static class PathConditions
 {
     private enum Verdict { Unknown, Works, Broken, NeverWorked }
 
@@ -32,6 +32,16 @@ internal static class PathConditions
 
         string CausesOf(Verdict verdict) => string.Join(". Also, ", paths.Where(one => one.Verdict == verdict).Select(static one => one.Cause));
     }
+
+    /// <summary>The verdict on a proxy, as a word of the REST API.</summary>
+    public static string StateOf(ClusterState state, ProxyHost proxy) =>
+        Judge(state).FirstOrDefault(one => one.Path == new ClientPath(PathKind.Proxy, proxy.Address, proxy.ClientPort()))?.Verdict switch
+        {
+            Verdict.Works => "works",
+            Verdict.Broken => "broken",
+            Verdict.NeverWorked => "never worked",
+            _ => "unknown",
+        };
 
     /// <summary>The possible primaries that would not take over the leader's virtual IP addresses.</summary>
     public static IEnumerable<Condition> OfVirtualIps(ClusterState state)
@@ -82,7 +92,7 @@ internal static class PathConditions
 
     /// <summary><see cref="OfVirtualIps"/> reports an address that the primary does not have.</summary>
     private static bool IsOnlyOfStandbys(ClusterState state, ClientPath path) => path.Kind == PathKind.VirtualIp
-        && MemberTags.Of(LeaderOf(state)!.Report).Paths?.Any(one => one.Path == path) == false;
+        && LeaderOf(state) is { } leader && MemberTags.Of(leader.Report).Paths?.Any(one => one.Path == path) == false;
 
     private sealed record Judged(ClientPath Path, Verdict Verdict, string Cause = "");
 }

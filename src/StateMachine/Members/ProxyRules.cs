@@ -40,6 +40,10 @@ public static class ProxyRules
     public static IEnumerable<string> Names(ClusterState state) =>
         (state.Proxies ?? []).SelectMany(static proxy => new[] { proxy.Address, proxy.Endpoint });
 
+    /// <summary>The members whose present addresses a proxy lacks.</summary>
+    public static IEnumerable<NodeName> MissingIn(ClusterState state, ProxyHost proxy) =>
+        Servers(state).Where(member => !proxy.Servers.Contains(AddressesOf(member))).Select(static member => member.Name);
+
     /// <summary>Whether the clients of some proxy could not reach a member.</summary>
     internal static bool IsMissing(ClusterState state, Member member) =>
         state.Proxies?.Any(proxy => !proxy.Servers.Contains(AddressesOf(member))) == true;
@@ -49,7 +53,7 @@ public static class ProxyRules
         ProblemCodes.ProxyOutdated,
         [
             .. from proxy in proxies
-               let missing = Servers(state).Where(member => !proxy.Servers.Contains(AddressesOf(member))).Select(static one => one.Name)
+               let missing = MissingIn(state, proxy)
                where missing.Any()
                select $"the proxy at {proxy.Address} lacks the present addresses of {string.Join(", ", missing)}; {Repair}",
         ]);

@@ -56,6 +56,9 @@ public sealed class ProxyUpkeepTests
         // The cluster refuses a registration while this schema has another owner.
         await a.SqlAsync("ALTER SCHEMA patroni_raft OWNER TO app");
         await cluster.MustAsync(["join", join, .. b.Options]);
+        JsonNode listed = Assert.Single(JsonNode.Parse((await cluster.MustAsync("proxy", "list", "-f", "json", "-c", a.File)).Output)!.AsArray())!;
+        Assert.Equal((proxy.PoolerPort, b.Name), ((int)listed["pooler_port"]!, (string?)Assert.Single(listed["missing_members"]!.AsArray())));
+        Assert.Contains(ProxyMachine.Address, (await cluster.MustAsync("proxy", "list", "-c", a.File)).Output);
         string before = FilesOf(proxy);
         Printed failed = await proxy.TryUpdateAsync();
         Assert.True(failed.ExitCode == 1 && failed.Output.Contains("main.cfg"), $"{failed}");

@@ -77,6 +77,19 @@ public sealed class HelpTests
     }
 
     [Fact]
+    public async Task Help_command_prints_what_the_option_does_and_begins_with_the_everyday_commands()
+    {
+        Assert.Equal(await HelpAsync(["backup", "now", "--help"], ProgramName.Product), await HelpAsync(["help", "backup", "now"], ProgramName.Product));
+        string[] lines = (await HelpAsync(["help"], ProgramName.Product)).Split('\n');
+        Assert.Equal("Everyday commands:", lines.First(static line => line.EndsWith(':')));
+
+        using var error = new StringWriter();
+        var terminal = new Terminal(TextReader.Null, TextWriter.Null, error, interactive: false);
+        Assert.Equal(2, await CommandLine.RunAsync(["help", "swichover"], terminal, ProgramName.Product));
+        Assert.Contains("did you mean switchover", error.ToString());
+    }
+
+    [Fact]
     public void Every_example_parses() => Assert.All(HelpExamples.All, example =>
     {
         var parsed = Root().Parse(example);

@@ -63,8 +63,10 @@ public sealed class ClientPathTests
         Report(B, (Proxy, Fails));
         Assert.Empty(Codes());
         Assert.Equal([Proxy], PathPlan.Suspects(cluster.State));
+        Assert.Equal("works", PathConditions.StateOf(cluster.State, Host));
         Report(C, (Proxy, Fails));
         Assert.Equal([ProblemCodes.NoPath], Codes());
+        Assert.Equal("broken", PathConditions.StateOf(cluster.State, Host));
     }
 
     [Fact]
