@@ -186,7 +186,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
         private readonly ProductOnPath product = new("patroni-raft");
         private readonly string[] page =
             [.. File.ReadAllLines(RunbookRunner.PathOf("../tests/integration/CommandLine/own-pgbackrest.md")), "## End",
-                .. File.ReadAllLines(RunbookRunner.PathOf("barman.md")), "## End"];
+                .. File.ReadAllLines(RunbookRunner.PathOf("backup.md")), "## End"];
 
         public Site()
         {
@@ -234,7 +234,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
         public async Task FollowAsync(string chapter, TestNode primary)
         {
             int begin = Array.IndexOf(page, chapter), end = Array.FindIndex(page, begin + 1, static line => line.StartsWith("## ", StringComparison.Ordinal));
-            Assert.True(begin >= 0 && end > begin, $"barman.md has no chapter '{chapter}'");
+            Assert.True(begin >= 0 && end > begin, $"backup.md has no chapter '{chapter}'");
             for (int i = begin; i < end; i++)
                 if (page[i].StartsWith("```", StringComparison.Ordinal) && page[i].Length > 3 && page[i] != "```console")
                 {
@@ -246,7 +246,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
             {
                 string shown = await MustAsync(primary, step.Command.Replace("/etc/patroni-raft", Etc, StringComparison.Ordinal));
                 if (step.Output.Count > 0 && Runbook.Difference(step.Output, shown) is { } difference)
-                    Assert.Fail($"barman.md:{begin + step.Line}: '{step.Command}' shows something else.\n{difference}\nall of it:\n{shown}");
+                    Assert.Fail($"backup.md:{begin + step.Line}: '{step.Command}' shows something else.\n{difference}\nall of it:\n{shown}");
                 await ReconfiguredAsync(primary);
             }
         }
