@@ -174,12 +174,12 @@ def check(options):
             print(f"tests/cases/cases.txt: no case uses the row {row[2]}")
     if not {"integration", "chaos"} <= suites:
         return
-    manual = (HERE.parent.parent / "docs/testing.md").read_text()
+    manual = (HERE.parent.parent / "docs/contributing/testing.md").read_text()
     for guarantee, cell in re.findall(r"^\| (G\w+) \|(.*?)\|", manual, re.MULTILINE):
         endings = tuple("." + name.replace("/", ".") for name in re.findall(r"`(.*?)`", cell))
         real = [case for case in cases if case.suite != "simulation" and any(c.endswith(endings) for c in case.classes)]
         if not any(case.is_in_ci for case in real):
-            print(f"docs/testing.md: CI runs no real test of {guarantee}")
+            print(f"docs/contributing/testing.md: CI runs no real test of {guarantee}")
 
 
 def main():

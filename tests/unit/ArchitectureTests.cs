@@ -195,7 +195,7 @@ public sealed class ArchitectureTests
     [Fact]
     public void Every_source_file_that_the_architecture_page_names_exists()
     {
-        string page = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", "architecture.md"));
+        string page = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", "contributing", "architecture.md"));
         string[] named = [.. Regex.Matches(page, @"`(src/[\w./]+\.cs)`").Select(static match => match.Groups[1].Value)];
         Assert.NotEmpty(named);
         Assert.All(named, static file => Assert.True(File.Exists(Path.Combine(RepositoryFiles.Root, file)), $"docs/architecture.md names {file}"));

@@ -3,7 +3,7 @@ using Xunit;
 
 namespace Patroni.Raft.UnitTests;
 
-/// <summary>Every guarantee of docs/safety.md has a row in docs/testing.md, and the tests in that row exist.</summary>
+/// <summary>Every guarantee of docs/contributing/safety.md has a row in docs/contributing/testing.md, and the tests in that row exist.</summary>
 public sealed partial class SafetyPageTests
 {
     [Fact]
@@ -26,7 +26,7 @@ public sealed partial class SafetyPageTests
     private static string[] IdsIn(string page) =>
         [.. Guarantee().Matches(Read(page)).Select(static match => match.Groups[1].Value).Order(StringComparer.Ordinal)];
 
-    private static string Read(string page) => File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", page));
+    private static string Read(string page) => File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", "contributing", page));
 
     [GeneratedRegex(@"`(\w+Tests)`")]
     private static partial Regex TestName();

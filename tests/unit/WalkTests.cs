@@ -12,7 +12,7 @@ public sealed partial class WalkTests
     [Fact]
     public void Every_step_of_a_walk_leads_to_files_with_the_members_that_it_names()
     {
-        string text = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", "architecture.md"));
+        string text = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", "contributing", "architecture.md"));
         string section = text.Split("\n## ").Single(static part => part.StartsWith("Four walks", StringComparison.Ordinal));
         Assert.Equal(4, section.Split("\n1. ").Length - 1);
         foreach (Match step in Steps().Matches(section))
@@ -43,7 +43,8 @@ public sealed partial class WalkTests
     [Fact]
     public void Every_decision_is_listed()
     {
-        string folder = Path.Combine(RepositoryFiles.Root, "docs", "decisions"), list = File.ReadAllText(Path.Combine(folder, "README.md"));
+        string folder = Path.Combine(RepositoryFiles.Root, "docs", "contributing", "decisions");
+        string list = File.ReadAllText(Path.Combine(folder, "README.md"));
         foreach (string file in Directory.GetFiles(folder, "*.md").Select(static path => Path.GetFileName(path)!).Where(static name => name != "README.md"))
             Assert.Contains($"({file})", list);
     }

@@ -117,7 +117,7 @@ public sealed class ApplyProperties
 
     private static IEnumerable<string> CommandsOfPlainValues([CallerFilePath] string here = "")
     {
-        string document = File.ReadAllText(Path.Combine(Path.GetDirectoryName(here)!, "..", "..", "..", "docs", "lifecycle.md"));
+        string document = File.ReadAllText(Path.Combine(Path.GetDirectoryName(here)!, "..", "..", "..", "docs", "contributing", "lifecycle.md"));
         string section = document.Split("\n## ").Single(static part => part.StartsWith("Plain values", StringComparison.Ordinal));
         return Regex.Matches(section, "`([A-Z][A-Za-z]+)`").Select(static name => name.Groups[1].Value);
     }

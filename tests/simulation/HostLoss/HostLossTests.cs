@@ -53,7 +53,7 @@ public sealed class HostLossTests(ITestOutputHelper output)
     [Fact]
     public void The_manual_lists_the_same_exceptions()
     {
-        string section = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs/safety.md"))
+        string section = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs/concepts.md"))
             .Split("\n## The loss of one host\n")[1].Split("\n## ")[0];
         Assert.Equal(UnprotectedState.All.Select(static state => state.Title),
             section.Split('\n').Where(static line => line.StartsWith("| ", StringComparison.Ordinal)).Skip(1)

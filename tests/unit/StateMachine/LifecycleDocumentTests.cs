@@ -9,11 +9,11 @@ using LifecycleGuard = Patroni.Raft.StateMachine.Lifecycle.Guard;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
 
-/// <summary>docs/lifecycle.md is written by the tables themselves, and stale as soon as they change.</summary>
+/// <summary>docs/contributing/lifecycle.md is written by the tables themselves, and stale as soon as they change.</summary>
 public sealed class LifecycleDocumentTests
 {
     [Fact]
-    public void The_document_shows_the_tables_in_force() => RepositoryFiles.MustBe("docs/lifecycle.md", Document());
+    public void The_document_shows_the_tables_in_force() => RepositoryFiles.MustBe("docs/contributing/lifecycle.md", Document());
 
     [Fact]
     public void A_move_without_a_row_is_refused_and_one_with_a_row_leads_where_it_says()
@@ -101,7 +101,7 @@ public sealed class LifecycleDocumentTests
         text.Append("`UPDATE_GOLDEN=1 dotnet test tests/unit --filter LifecycleDocumentTests` regenerates this page.\n");
         text.Append(
             "\nEach table lists all allowed transitions of one part of the cluster state. Every agent rejects any other transition.\n"
-                + "The [glossary](glossary.md) explains names such as Vacant, Stand and Pledge.\n");
+                + "The [glossary](../glossary.md) explains names such as Vacant, Stand and Pledge.\n");
         text.Append("Every entry in the event log (`GET /events`) carries the id of its rule.\n\n");
         Append(text, "Initialization", "The steps from an uninitialized cluster to the first leader or leader election.",
             InitializationLifecycle.Table.Rows, ClusterPhase.Uninitialized);
@@ -139,7 +139,7 @@ public sealed class LifecycleDocumentTests
         Append(text, "Node maintenance and manual fence", "Two independent modes of a member.", ModeLifecycle.Table.Rows, ModeState.Off);
         Append(text, ModeLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Operation", "At most one [operation](cluster-operations.md) runs at a time.", OperationLifecycle.Table.Rows, OperationState.Idle);
+        Append(text, "Operation", "At most one [operation](../cluster-operations.md) runs at a time.", OperationLifecycle.Table.Rows, OperationState.Idle);
         Append(text, OperationLifecycle.Table.Guards);
         text.Append(
             "\n## Plain values\n\nThese values have no diagram, because they change freely or only increase:\n\n- The dynamic "
