@@ -29,78 +29,62 @@ validation:
   unrecognized_links: warn
   anchors: warn
 
+# docs/index.md mirrors this list.
 nav:
-  - Overview: index.md
-  - Getting started:
-      - install.md
-      - tutorial.md
-      - production.md
-      - setup.md
-      - manual-setup.md
-      - automation.md
-      - migration.md
-  - Concepts:
-      - concepts.md
-      - failover.md
-      - safety.md
-      - synchronous.md
-      - topologies.md
-      - sites.md
-      - stalls.md
-      - rehearsals.md
-      - data-protection.md
-      - glossary.md
-  - How-to guides:
-      - connecting.md
-      - sandbox.md
-      - pooler.md
-      - proxy.md
-      - cloud.md
-      - everyday-changes.md
-      - tuning.md
-      - maintenance.md
-      - cluster-operations.md
-      - membership.md
-      - upgrades.md
-      - backup.md
-      - barman.md
-      - wal-archive.md
-      - point-in-time-recovery.md
-      - standby-cluster.md
-      - slots.md
-      - security.md
-      - tls.md
-      - secrets.md
-      - monitoring.md
-      - kubernetes.md
-      - scripts.md
-      - troubleshooting.md
-      - plain-postgresql.md
+  - Contents: index.md
+  - Start:
+      - Tutorial: tutorial.md
+      - Installation: install.md
+      - Production cluster: production.md
+      - Adopt, migrate and leave: migration.md
+      - Questions and limits: faq.md
+  - Understand:
+      - Concepts and safety: concepts.md
+      - Failover and data loss: failover.md
+      - Topologies: topologies.md
+  - Applications:
+      - Connect applications: connecting.md
+      - Proxies and poolers: proxy.md
+      - Sandbox: sandbox.md
+  - Operate:
+      - Settings: settings.md
+      - Maintenance: maintenance.md
+      - Nodes and addresses: membership.md
+      - Upgrades: upgrades.md
+      - Access: security.md
+      - TLS: tls.md
+      - Monitoring: monitoring.md
+      - Automation: automation.md
+  - Recover:
+      - Runbooks: troubleshooting.md
+      - Backup: backup.md
+      - Restore: restore.md
+      - Standby cluster: standby-cluster.md
   - Reference:
-      - configuration.md
-      - cli.md
-      - rest-api.md
-      - metrics.md
-      - events.md
-      - problems.md
-      - time-limits.md
-      - lifecycle.md
-      - files.md
-      - compatibility.md
-      - benchmarks.md
-  - Internals:
-      - architecture.md
-      - lease-and-fencing.md
-      - postgres.md
-      - raft-log.md
-      - testing.md
+      - Configuration and files: configuration.md
+      - Command line: cli.md
+      - REST API: rest-api.md
+      - Problem codes: problems.md
+      - Metrics: metrics.md
+      - Events: events.md
+      - Compatibility: compatibility.md
+      - Benchmarks: benchmarks.md
+      - Glossary: glossary.md
+  - For contributors:
+      - Architecture: contributing/architecture.md
+      - State diagrams: contributing/lifecycle.md
+      - Raft log: contributing/raft-log.md
+      - Lease and fencing: contributing/lease-and-fencing.md
+      - PostgreSQL management: contributing/postgres.md
+      - Testing: contributing/testing.md
+      - Time limits: contributing/time-limits.md
       - Design decisions:
-          - decisions/README.md
-          - decisions/own-log.md
-          - decisions/guard.md
-          - decisions/no-prose-in-state.md
-          - decisions/one-core.md
-          - decisions/lifecycles.md
-          - decisions/transports.md
-          - decisions/unit.md
-          - decisions/libraries.md
+          - contributing/decisions/README.md
+          - contributing/decisions/own-log.md
+          - contributing/decisions/guard.md
+          - contributing/decisions/no-prose-in-state.md
+          - contributing/decisions/one-core.md
+          - contributing/decisions/lifecycles.md
+          - contributing/decisions/transports.md
+          - contributing/decisions/unit.md
+          - contributing/decisions/libraries.md

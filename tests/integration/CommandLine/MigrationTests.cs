@@ -13,7 +13,7 @@ namespace Patroni.Raft.IntegrationTests.CommandLine;
 /// </summary>
 public sealed class MigrationTests(ITestOutputHelper output)
 {
-    private const string Over = "## Replace the agents", Back = "## Roll back to Patroni", Elsewhere = "## Migrate to other machines";
+    private const string Over = "### Replace the agents", Back = "## Roll back to Patroni", Elsewhere = "## Migrate to other machines";
 
     /// <summary>How often the cluster goes there and back; for the published figures MIGRATIONS=20, and MIGRATIONS_REPORT names a file for them.</summary>
     private static int Runs => Environment.GetEnvironmentVariable("MIGRATIONS") is { Length: > 0 } given ? int.Parse(given, CultureInfo.InvariantCulture) : 1;

@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
 
-/// <summary>Runs the commands of <c>docs/plain-postgresql.md</c>, without those that need root and systemd.</summary>
+/// <summary>Runs the last section of <c>docs/migration.md</c>, without the commands that need root and systemd.</summary>
 public sealed class PlainPostgresTests
 {
     [Fact]
@@ -20,7 +20,8 @@ public sealed class PlainPostgresTests
         await TlsClients.SaveRootsAsync(cluster, primary);
         await cluster.MustAsync("stop-cluster", "main", "-c", primary.File, "--force");
         await Task.WhenAll(primary.StopAsync(), replica.StopAsync());
-        string page = (await File.ReadAllTextAsync(RunbookRunner.PathOf("plain-postgresql.md"))).Replace("\n    ", "\n", StringComparison.Ordinal);
+        string page = (await File.ReadAllTextAsync(RunbookRunner.PathOf("migration.md"))).Replace("\n    ", "\n", StringComparison.Ordinal);
+        page = page[page.IndexOf("\n## Return to plain PostgreSQL\n", StringComparison.Ordinal)..];
         string[] Blocks(string language) => [.. Regex.Matches(page, $"```{language}\n(.*?)```", RegexOptions.Singleline)
             .Select(static block => block.Groups[1].Value).Where(static block => !block.StartsWith("sudo", StringComparison.Ordinal))];
         string variables = $"DATA={primary.Data} CONF={primary.Data} BIN={Product.PostgresBinaries} RAFT={primary.RaftDirectory}\n";

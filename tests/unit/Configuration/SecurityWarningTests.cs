@@ -31,7 +31,7 @@ public sealed class SecurityWarningTests : IDisposable
         Assert.Equal(code, SecurityWarnings.Of(Load(set)).SingleOrDefault());
 
     [Theory]
-    [InlineData("docs/manual-setup.md")]
+    [InlineData("docs/automation.md")]
     [InlineData("packaging/main.yml")]
     [InlineData("cluster.sample.json")]
     [InlineData("docs/configuration.md")]
