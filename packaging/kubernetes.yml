@@ -1,4 +1,4 @@
-# Three nodes in Kubernetes, and two addresses for applications: main-primary and main-replicas. What to change, and how the cluster lives: docs/kubernetes.md.
+# Three nodes in Kubernetes, and two addresses for applications: main-primary and main-replicas. What to change, and how the cluster lives: docs/automation.md.
 #   1. Build the image (packaging/Containerfile), and name it below where it says "image: patroni-raft".
 #   2. kubectl create secret generic main --from-literal=raft="$(patroni-raft raft password)" \
 #        --from-literal=superuser=A-SECRET --from-literal=replication=A-SECRET --from-literal=api=A-SECRET
@@ -71,7 +71,7 @@ spec:
   # None is ready before the group is there, and the group waits for all three.
   podManagementPolicy: Parallel
   # A rolling update ignores the PodDisruptionBudget: it would delete main-2 while main-0 is down, and the quorum would be lost.
-  # After a change of the template, evict the pods one by one (docs/kubernetes.md, "Update the image").
+  # After a change of the template, evict the pods one by one (docs/automation.md, "Update the image").
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: main}
@@ -167,7 +167,7 @@ spec:
   selector:
     matchLabels: {app: main}
 ---
-# HAProxy asks every agent who is the primary. Applications whose driver knows several hosts need none of what follows: docs/kubernetes.md.
+# HAProxy asks every agent who is the primary. Applications whose driver knows several hosts need none of what follows: docs/automation.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

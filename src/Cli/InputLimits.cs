@@ -5,7 +5,7 @@ using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli;
 
-/// <summary>The size limits of <c>init</c>, <c>join</c>, <c>token</c> and <c>doctor</c>. docs/setup.md lists them.</summary>
+/// <summary>The size limits of <c>init</c>, <c>join</c>, <c>token</c> and <c>doctor</c>. docs/production.md lists them.</summary>
 internal static class InputLimits
 {
     private const int NameBytes = 255, PathBytes = 4095, OtherBytes = 65_536, LongestQuote = 300;

@@ -33,7 +33,7 @@ internal enum StallFault
 /// <summary>The acts of <see cref="Plot.Stalls"/>. A fault stays in place, and a client that opens new connections is the judge.</summary>
 internal sealed partial class Nemesis
 {
-    /// <summary>The bound of docs/stalls.md at a ttl of 10 s.</summary>
+    /// <summary>The bound of docs/failover.md at a ttl of 10 s.</summary>
     private const int ServedWithinMs = 25_000;
 
     private static readonly StallFault[] StallFaults = [.. Enum.GetValues<StallFault>().Except([StallFault.None, StallFault.RemoteBlocked])];

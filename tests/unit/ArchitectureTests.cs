@@ -198,7 +198,7 @@ public sealed class ArchitectureTests
         string page = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", "contributing", "architecture.md"));
         string[] named = [.. Regex.Matches(page, @"`(src/[\w./]+\.cs)`").Select(static match => match.Groups[1].Value)];
         Assert.NotEmpty(named);
-        Assert.All(named, static file => Assert.True(File.Exists(Path.Combine(RepositoryFiles.Root, file)), $"docs/architecture.md names {file}"));
+        Assert.All(named, static file => Assert.True(File.Exists(Path.Combine(RepositoryFiles.Root, file)), $"docs/contributing/architecture.md names {file}"));
     }
 
     private static IEnumerable<(string Path, string Text)> Sources() =>

@@ -57,7 +57,7 @@ public static class LocalConfigurationSchema
         section with { Required = false, Children = [.. section.Children.Select(c => c with { Required = false })] };
 
     private static SettingSchema SecondPassword(string use) =>
-        Of("second_password", SettingType.Secret, $"Second password during a password change. {use} See docs/secrets.md.", "", Local);
+        Of("second_password", SettingType.Secret, $"Second password during a password change. {use} See docs/security.md.", "", Local);
 
     private static SettingSchema WithSecondPasswords(SettingSchema section) => section with
     {

@@ -32,7 +32,7 @@ internal sealed class SharedLocationMonitor(LocalInstance instance, Func<string,
                 if (await UsersOfAsync(location, state, cancellation) is not [_, ..] others) continue;
                 return $"{location} is the same storage on {string.Join(", ", others)} and {instance.Settings.Name}, "
                     + "so the members overwrite each other's files; stop the standbys' services, delete nothing there, "
-                    + "and follow 'Storage that members share' in docs/data-protection.md";
+                    + "and follow 'Storage that members share' in docs/failover.md";
             }
             return null;
         }

@@ -39,7 +39,7 @@ public static class NodeChecklist
         ? [NotChecked("postgres-unit", "systemctl fails for the agent's user")]
         : units.Select(static unit => new Finding("postgres-unit", unit is { IsInUse: true, IsShared: false } ? Failed : Warning, unit.IsShared
                 ? $"PostgreSQL runs inside {unit.Name}; make sure that this service does not start it, and run 'patroni-raft restart CLUSTER MEMBER'"
-                : $"{unit.Name} can stop PostgreSQL, or start a fenced primary; see 'Retire the old systemd unit' in docs/setup.md"))
+                : $"{unit.Name} can stop PostgreSQL, or start a fenced primary; see 'Retire the old systemd unit' in docs/migration.md"))
             .DefaultIfEmpty(new("postgres-unit", Ok, "no other systemd unit can start or stop PostgreSQL"));
 
     /// <summary>Checks that Debian's client programs reach the server, in its version.</summary>

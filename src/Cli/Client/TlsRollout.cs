@@ -12,7 +12,7 @@ internal sealed class TlsRollout(FoundCluster cluster, Terminal terminal)
     private readonly TlsClient client = cluster is { RaftPassword: { } password, Scope: { } scope, Urls.IsEmpty: false }
         ? new(RaftSecurity.Password(password, scope), cluster.Ctl, Limit)
         : throw new CliException("Managed TLS needs the raft.password of the cluster. Run the command on a member as root or postgres, or use -c FILE. "
-            + $"{cluster.PasswordProblem ?? "A cluster without raft.password uses its own certificates, as in docs/security.md"}.");
+            + $"{cluster.PasswordProblem ?? "A cluster without raft.password uses its own certificates, as in docs/tls.md"}.");
 
     /// <summary>The view of the first node that answers.</summary>
     public async Task<TlsReply> ReadAsync(CancellationToken cancellation)

@@ -92,7 +92,7 @@ internal static class ClusterChecklist
         SyncProgressInfo sync = leader?.Raft?.Sync ?? new();
         int confirming = Math.Min(sync.Confirmed, leader?.Replication?.Count(static row => row is { State: "streaming", SyncState: "sync" or "quorum" }) ?? 0);
         return Of(ConditionChecks.DataLoss, "a synchronous standby confirms commits", Warning,
-            settings.SynchronousMode == SynchronousMode.Off ? "replication is asynchronous, so a failover can lose commits; see docs/synchronous.md"
+            settings.SynchronousMode == SynchronousMode.Off ? "replication is asynchronous, so a failover can lose commits; see docs/failover.md"
             : confirming < settings.SynchronousNodeCount
                 ? $"only {confirming} of {settings.SynchronousNodeCount} required synchronous standbys confirm commits; "
                     + "'patroni-raft list' shows the state and the tags of the replicas"

@@ -107,7 +107,7 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
                 + "Clients need another way to find the primary (docs/connecting.md)";
         if (old["kubernetes"] is not null)
             yield return $"{RoleLabel}: pods no longer get a role label. Replace the Services that select by this label "
-                + "(docs/kubernetes.md)";
+                + "(docs/automation.md)";
     }
 
     private static bool IsDuty(string path, SettingMap old) =>

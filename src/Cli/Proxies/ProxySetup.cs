@@ -47,7 +47,7 @@ internal sealed class ProxySetup(ProxyClient client, ProxyFiles files, Terminal 
             .FirstOrDefault(file => file != files.PlanFile && ProxyPlan.Load(file)?.PoolerPort > 0) is { } other)
         {
             throw new CliException($"PgBouncer already serves the cluster of {other}. Nothing was changed. "
-                + "Use another host, or configure a PgBouncer as docs/pooler.md describes.");
+                + "Use another host, or configure a PgBouncer as docs/proxy.md describes.");
         }
     }
 

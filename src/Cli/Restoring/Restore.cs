@@ -257,7 +257,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
         var view = await cluster.ReadAsync(cancellation);
         var leader = view.Leader is { } member ? ClusterView.Name(member) : null;
-        return leader is null ? throw new CliException($"{settings.Scope} has no primary. To create a cluster from a backup, see docs/backup.md.")
+        return leader is null ? throw new CliException($"{settings.Scope} has no primary. To create a cluster from a backup, see docs/restore.md.")
             : leader != node.Name.Value ? throw new CliException($"{leader} is the primary. Run this command there, or switch over to {node.Name} first.")
             : view.IsPaused ? throw new CliException("The cluster is paused, so the replicas would not follow the restore. Run 'resume' first.")
             : view;

@@ -48,7 +48,7 @@ internal sealed partial class Adoption
                     + "Clear that parameter, and turn on synchronous_mode when the other nodes have joined"
             : !instance.Notes.IsEmpty ? instance.Notes[0]
             : rules != Path.Combine(Path.GetDirectoryName(instance.Always["config_file"])!, "pg_hba.conf")
-                ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/manual-setup.md"
+                ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/migration.md"
             : null;
         return refusal is null ? new(target, instance) : throw new CliException($"The server cannot be adopted: {refusal}.");
     }

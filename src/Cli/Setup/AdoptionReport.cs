@@ -45,7 +45,7 @@ internal sealed class AdoptionReport(InstanceInventory before, PostgresSettings 
 
     private string? LimitOf(InventoryItem item) => item.Kind switch
     {
-        InventoryItem.Slot => $"The {item} stays on this node only. To keep it through a failover, see docs/slots.md.",
+        InventoryItem.Slot => $"The {item} stays on this node only. To keep it through a failover, see docs/settings.md.",
         InventoryItem.Unlogged => $"A switchover or failover empties the unlogged tables of the database {item.Database}, which has {item.Value}.",
         InventoryItem.Tablespace => $"The {item} needs the empty directory {item.Value} on every node that joins.",
         InventoryItem.File when before.Settings[item.Name].Value.Replace("FILE:", "", StringComparison.Ordinal) is ['/', ..] path =>

@@ -58,7 +58,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         }
         if (request.IsProduction && (node.Document.Find("bootstrap.dcs.synchronous_cross_site")
             ?? node.Document.Find("bootstrap.dcs.synchronous_fast_failover")) is null)
-            throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require', and see docs/synchronous.md.");
+            throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require', and see docs/failover.md.");
         if (request.StandbyOf is not null && node.Document.Find("bootstrap.dcs.standby_cluster") is null)
             throw new CliException($"{file} was made without --standby-of, and is not changed. Use 'patroni-raft demote-cluster'.");
         if (request.Vip is { } vip && !node.Vip.Addresses.Contains(vip))

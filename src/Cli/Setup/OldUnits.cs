@@ -24,7 +24,7 @@ internal sealed class OldUnits(AgentUser user, string data, string configuration
         """;
 
     private const UnixFileMode Readable = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
-    private const string Manual = "See 'Retire the old systemd unit' in docs/setup.md.";
+    private const string Manual = "See 'Retire the old systemd unit' in docs/migration.md.";
 
     /// <summary>The units to retire. Changes nothing.</summary>
     /// <exception cref="CliException">This command cannot retire one of them.</exception>

@@ -23,7 +23,7 @@ internal sealed class SetupOptions(string tokenFileDescription)
 {
     private readonly Option<string?> name = Text("--name", "NAME", "Name of this node (default: the host name)");
     private readonly Option<string?> address = Text("--address", "HOST", "Address under which the other nodes reach this machine");
-    private readonly Option<string?> site = Text("--site", "SITE", "Data center or zone of this node; see docs/sites.md");
+    private readonly Option<string?> site = Text("--site", "SITE", "Data center or zone of this node; see docs/topologies.md");
     private readonly Option<string?> binDirectory = Text("--bin-dir", "DIR", "Directory of the PostgreSQL binaries");
     private readonly Option<string?> dataDirectory = Text("--data-dir", "DIR", "Data directory of PostgreSQL");
     private readonly Option<string?> raftDirectory = Text("--raft-dir", "DIR", "Directory of the Raft log");

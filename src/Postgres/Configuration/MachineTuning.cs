@@ -3,7 +3,7 @@ using System.Numerics;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
-/// <summary>The lowest layer of the settings: values that fit the machine. See docs/tuning.md.</summary>
+/// <summary>The lowest layer of the settings: values that fit the machine. See docs/settings.md.</summary>
 public static class MachineTuning
 {
     /// <summary>Ends each line of this layer in postgresql.conf.</summary>

@@ -13,7 +13,7 @@ public static partial class CancelledCommits
     public const string Warning = "canceling wait for synchronous replication due to user request";
 
     /// <summary>The consequence and the next step.</summary>
-    public const string Advice = "a client can see success for such a commit, and a failover can lose it; see 'Cancelled commits' in docs/synchronous.md";
+    public const string Advice = "a client can see success for such a commit, and a failover can lose it; see 'Cancelled commits' in docs/failover.md";
 
     private const long MostBytes = 64 << 20;
 

@@ -75,7 +75,7 @@ public sealed partial class RestoredCopy
 
     /// <summary>Why a backup of a major version cannot be recovered here, or null.</summary>
     public string? WhyOtherVersion(int? major) => major is null || major == DataDirectory.ReadMajorVersion(inUse, out _) ? null
-        : $"the backup for that target is of PostgreSQL {major}, which the cluster no longer runs. Restore it into a new cluster (see docs/backup.md)";
+        : $"the backup for that target is of PostgreSQL {major}, which the cluster no longer runs. Restore it into a new cluster (see docs/restore.md)";
 
     private async Task<string?> RestoreBackupAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {

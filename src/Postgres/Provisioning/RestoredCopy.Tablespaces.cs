@@ -190,7 +190,7 @@ public sealed partial class RestoredCopy
     /// <summary>Why the recovery ended, when that was because of it.</summary>
     private static string? WhyNoLink(string log, RecoveryTarget target) => log.Contains("Tablespace/CREATE", StringComparison.Ordinal)
         ? $"a tablespace was created after the backup and before {target}, so recovery on this host would overwrite the "
-            + "live tablespace" + (target.IsPosition ? "" : ": restore an earlier time, or build a new cluster on another machine (see docs/backup.md)")
+            + "live tablespace" + (target.IsPosition ? "" : ": restore an earlier time, or build a new cluster on another machine (see docs/restore.md)")
         : null;
 
     /// <summary>Nor could it remove the links of tablespaces that were dropped before the target, over which later backups would stumble.</summary>

@@ -61,7 +61,7 @@ internal readonly record struct LogEntry(long Term, EntryKind Kind, ReadOnlyMemo
 
         var kind = KindOf(source);
         var payload = await DataTransferObject.ToByteArrayAsync(source, null, cancellation);
-        // The library takes the end of a connection for the end of the payload (finding 22 of docs/raft-log.md).
+        // The library takes the end of a connection for the end of the payload (finding 22 of docs/contributing/raft-log.md).
         if (!source.IsSnapshot && source.Length is { } length && length != payload.Length)
         {
             throw new LogRefusedException($"Received {payload.Length} of the {length} bytes of a Raft log entry. The Raft leader will resend the entry.");

@@ -4,7 +4,7 @@ namespace Patroni.Raft.Raft.Node;
 
 /// <summary>
 /// Sizes the AppendEntries requests of each follower. DotNext resends a request that timed out, so a follower that cannot
-/// receive a batch within the request timeout needs a smaller batch (finding 7 of docs/raft-log.md).
+/// receive a batch within the request timeout needs a smaller batch (finding 7 of docs/contributing/raft-log.md).
 /// </summary>
 /// <param name="largest">The highest limit, in bytes.</param>
 /// <param name="quick">An answer within this time leaves room for twice the bytes.</param>

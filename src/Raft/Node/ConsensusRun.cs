@@ -23,7 +23,7 @@ internal sealed record ConsensusSetup(
     public TimeSpan ConnectTimeout => Options.ElectionTimeoutLower * 0.9;
 
     /// <summary>
-    /// At most the lower election timeout, or a hung member keeps the others from electing (finding 6 of docs/raft-log.md). A vote takes two fsyncs.
+    /// At most the lower election timeout, or a hung member keeps the others from electing (finding 6 of docs/contributing/raft-log.md). A vote takes two fsyncs.
     /// </summary>
     public TimeSpan RequestTimeout => IsSlow ? (2 * Plan.FsyncAllowance) + (0.2 * Options.ElectionTimeoutLower) : ConnectTimeout;
 
@@ -95,7 +95,7 @@ internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log
 
     /// <summary>
     /// The first round of a new leader carries no entry, and the library takes proposals only after an entry of the new term
-    /// is committed. Without these rounds, the group would wait for the next heartbeat (finding 20 of docs/raft-log.md).
+    /// is committed. Without these rounds, the group would wait for the next heartbeat (finding 20 of docs/contributing/raft-log.md).
     /// </summary>
     private async Task CommitTermAsync()
     {

@@ -138,7 +138,7 @@ internal sealed class DurableLog(
         }
 
         // The library queues the rounds of a distant follower, which would stay that many round trips behind (finding 21 of
-        // docs/raft-log.md). The additional entries are committed already, so the follower's answer decides nothing.
+        // docs/contributing/raft-log.md). The additional entries are committed already, so the follower's answer decides nothing.
         if (typeof(TResult) == typeof(Result<ReplicationStatus>) && store.ToldCommitIndex is var committed && committed > endIndex
             && store.TermAt(endIndex) is { } roundTerm && store.TermAt(committed) == roundTerm)
         {

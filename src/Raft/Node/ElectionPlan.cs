@@ -6,7 +6,7 @@ namespace Patroni.Raft.Raft.Node;
 
 /// <summary>
 /// How this node takes part in a Raft election that DotNext cannot finish with its usual settings (findings 17 to 19
-/// of docs/raft-log.md). A plan changes timeouts, and the candidates that are heard. It never changes a quorum.
+/// of docs/contributing/raft-log.md). A plan changes timeouts, and the candidates that are heard. It never changes a quorum.
 /// </summary>
 /// <param name="FsyncAllowance">The time allowed for one fsync; zero with the configured timeouts.</param>
 /// <param name="Rank">The number of better candidates, which get their turn first while disks are slow.</param>

@@ -256,7 +256,7 @@ public sealed partial class RaftNode
 
         public RequestRelay Relay => node.client.Relay;
 
-        // An empty node that waits to be added must not become a voter again by an old membership: see docs/raft-log.md, "Identity".
+        // An empty node that waits to be added must not become a voter again by an old membership: see docs/contributing/raft-log.md, "Identity".
         public bool AcceptsConsensus =>
             node.invitedTo is not null
             || node.store is { } log && (log.LastIndex > 0 || log.SnapshotIndex > 0 || log.Configuration.Members.Members.Count > 0);

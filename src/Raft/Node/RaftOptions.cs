@@ -70,7 +70,7 @@ public sealed record RaftOptions
     /// <summary>Entries of about this many bytes are kept behind a snapshot, so that a briefly absent node needs no snapshot.</summary>
     public int RetainedBytes { get; init; } = 1024 * 1024;
 
-    /// <summary>Most bytes of entries in one replication request (finding 7 of docs/raft-log.md).</summary>
+    /// <summary>Most bytes of entries in one replication request (finding 7 of docs/contributing/raft-log.md).</summary>
     public int BatchBytesLimit { get; init; } = 1024 * 1024;
 
     /// <summary>The biggest accepted proposal, in bytes.</summary>

@@ -11,7 +11,7 @@ namespace Patroni.Raft.Raft.Node;
 /// </summary>
 public sealed class RaftPasswordManager
 {
-    private const string Procedure = "Restore the previous raft.password, and change it with raft.second_password as described in docs/secrets.md.";
+    private const string Procedure = "Restore the previous raft.password, and change it with raft.second_password as described in docs/security.md.";
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(3);
     private readonly RaftNode node;
     private readonly PeerTls tls;

@@ -58,7 +58,7 @@ internal static class PeerTrust
         ? $"{nodes} do not trust each other's certificates: raft.tls.cafile ({files.CaFile}) must contain the CA that "
             + $"signed raft.tls.certfile ({files.CertificateFile}) and the certificates of all other nodes."
         : $"{nodes} differ in raft.password or in scope: both must be the same on all nodes. To change the password of a running cluster, "
-            + "use raft.second_password (docs/secrets.md).";
+            + "use raft.second_password (docs/security.md).";
 
     private static async Task<bool> IsStrangerAsync(EndPoint member, PeerRequestClient client, CancellationToken cancellation)
     {

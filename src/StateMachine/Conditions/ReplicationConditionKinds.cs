@@ -92,7 +92,7 @@ internal static class ReplicationConditionKinds
             "Check the password, `pg_hba.conf`, the certificates and `max_wal_senders`."),
         new("replication.slot", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "The replica's slot on the upstream is missing, in use or invalidated.",
-            "Run `patroni-raft slots`. If another client uses the slot, [stop it](synchronous.md#foreign-connections). "
+            "Run `patroni-raft slots`. If another client uses the slot, [stop it](failover.md#foreign-connections). "
                 + "If `max_replication_slots` is reached, drop a slot or raise the limit."),
         new("rewind.unusable", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.AbsentMember,
             "`pg_rewind` could not run on this member, so the member might not rejoin after a failover.",
@@ -102,7 +102,7 @@ internal static class ReplicationConditionKinds
             "Fix the error in the message."),
         new("slot.trouble", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "An unused slot fills the disk, or a logical slot cannot be kept.",
-            "See docs/slots.md."),
+            "See docs/settings.md."),
         new("standby.cut-off", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "The standby leader cannot reach the remote primary, but another member can.",
             "Repair the connection, or switch over."),
@@ -130,10 +130,10 @@ internal static class ReplicationConditionKinds
         new("sync.foreign-connection", Severity.Critical, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "Another server or tool replicates under a member's name. That member cannot be a synchronous standby.",
             "Stop the client at the address in the message, or give it another `application_name` and slot. "
-            + "See [foreign connections](synchronous.md#foreign-connections)."),
+            + "See [foreign connections](failover.md#foreign-connections)."),
         new("sync.unchecked-connection", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "A new connection confirms commits under a member's name, and that member's agent has not shown that the connection is its own.",
-            "Start the member's agent, and check that it can query PostgreSQL. See [foreign connections](synchronous.md#foreign-connections)."),
+            "Start the member's agent, and check that it can query PostgreSQL. See [foreign connections](failover.md#foreign-connections)."),
         new("sync.not-applied", Severity.Critical, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "The primary cannot apply a new `synchronous_standby_names`, so commits may wait for a lost standby.",
             "Fix the quoted cause. The agent retries by itself."),

@@ -21,9 +21,9 @@ public static class SecurityCodes
         OpenApi => "the REST API accepts changes from other hosts without credentials, or with a sample's password, which lets "
             + "those hosts run commands as the PostgreSQL user; set restapi.authentication on all nodes and reload them",
         WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample (with fewer than 12, the agent does not start); "
-            + "make one with 'patroni-raft raft password' (see 'Change the Raft password' in docs/secrets.md)",
+            + "make one with 'patroni-raft raft password' (see 'Change the Raft password' in docs/security.md)",
         SecondPassword => "a second_password is set, so a password change is not finished; check the change with 'patroni-raft secrets', "
-            + "and then remove the old password (see docs/secrets.md)",
+            + "and then remove the old password (see docs/security.md)",
         _ => "see the agent log of the member",
     };
 }

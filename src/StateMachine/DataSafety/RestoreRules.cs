@@ -43,7 +43,7 @@ public static class RestoreRules
             // Some tools write into the places that tablespaces had at the time of the backup, whatever is there now.
             if (!mapsTablespaces)
                 return $"the command of bootstrap.{method} could overwrite the live tablespaces in {string.Join(", ", site.Tablespaces)}; "
-                    + $"make the command accept --tablespaces, and set bootstrap.{method}.map_tablespaces (see docs/point-in-time-recovery.md)";
+                    + $"make the command accept --tablespaces, and set bootstrap.{method}.map_tablespaces (see docs/restore.md)";
             // Before 12.9 and 13.5 a recovery that comes to the creation of a tablespace empties the place that the WAL names.
             if (site.ServerVersion is < 12_00_09 or (>= 13_00_00 and < 13_00_05))
                 return $"PostgreSQL {site.ServerVersion / 10_000}.{site.ServerVersion % 10_000} could erase the live tablespaces while it recovers "
@@ -51,7 +51,7 @@ public static class RestoreRules
         }
         if (site.Obstacle is { } obstacle)
             return $"the restored data could not replace the live data atomically, because {obstacle}; fix the cause, or restore into a new cluster "
-                + "(see docs/backup.md)";
+                + "(see docs/restore.md)";
         return site.Disks.FirstOrDefault(static disk => disk.FreeBytes < disk.DataBytes + ReservedBytes) is { } full
             ? $"only {Mebibytes(full.FreeBytes)} MiB is free on the disk of {full.Place}, but a second copy of the data needs "
                 + $"{Mebibytes(full.DataBytes + ReservedBytes)} MiB, including a reserve for PostgreSQL; free up disk space"
@@ -84,7 +84,7 @@ public static class RestoreRules
             ? $"{branch}, and the cluster is on timeline {led.Promotion.Timeline}. Some members run a version that cannot return to an earlier timeline: "
                 + "upgrade all members, then accept the data again"
             : $"{branch}, which is not an ancestor of the cluster's timeline {led.Promotion.Timeline}. Copy what you need with pg_dump, or restore into a new cluster "
-                + "(see docs/backup.md)";
+                + "(see docs/restore.md)";
     }
 
     /// <summary>Whether a recorded promotion skipped a timeline, so that none of that timeline's own WAL is part of the leader's history.</summary>

@@ -56,7 +56,7 @@ public enum ClusterTrigger
     RollBack,
 }
 
-/// <summary>The leadership of a cluster that exists (<see cref="InitializationLifecycle"/>) as one table; <c>docs/lifecycle.md</c> is generated from it.</summary>
+/// <summary>The leadership of a cluster that exists (<see cref="InitializationLifecycle"/>) as one table; <c>docs/contributing/lifecycle.md</c> is generated from it.</summary>
 public static class ClusterLifecycle
 {
     /// <summary>The table.</summary>

@@ -238,7 +238,7 @@ public static class Situations
         {
             reasons.Add("if the causes above cannot be removed, and no newer copy of the data can be recovered, run 'patroni-raft remove CLUSTER': the cluster "
                 + "then forgets its timeline history and adopts the remaining data. All commits that only other members have are lost; "
-                + "see docs/data-protection.md");
+                + "see docs/failover.md");
         }
     }
 

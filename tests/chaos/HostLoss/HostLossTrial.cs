@@ -62,7 +62,7 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
             + (outage is { } time ? $"commits after {time.TotalSeconds:F1} s" : excuse ?? "NO PRIMARY"), findings);
     }
 
-    /// <summary>The states that docs/safety.md lists.</summary>
+    /// <summary>The states that docs/concepts.md lists.</summary>
     private string? Excuse(Work work, ChaosNode victim, SetChange[] changes) =>
         work == Work.RestartAgent && victim == primary ? "the primary was lost during restart-agent"
         : work == Work.StopAndStartCluster && victim == primary ? "the primary was lost before start-cluster"

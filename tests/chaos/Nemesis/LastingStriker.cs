@@ -10,7 +10,7 @@ namespace Patroni.Raft.ChaosTests.Nemesis;
 /// <summary>Injects one fault into a whole cluster, and removes it only after a new client has committed.</summary>
 internal sealed class LastingStriker(ChaosCluster cluster, Striker striker, NewClient client)
 {
-    /// <summary>Earlier crashes of a new primary count as the trouble of its predecessor (docs/stalls.md).</summary>
+    /// <summary>Earlier crashes of a new primary count as the trouble of its predecessor (docs/failover.md).</summary>
     private static readonly TimeSpan CrashFreeStart = TimeSpan.FromSeconds(30);
 
     /// <summary>Returns the node that was hit, and the new client's longest outage.</summary>

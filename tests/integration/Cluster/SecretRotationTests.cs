@@ -12,7 +12,7 @@ using static Patroni.Raft.IntegrationTests.Cluster.Harness.SecretFiles;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
 
-/// <summary>The procedures of docs/secrets.md on running clusters.</summary>
+/// <summary>The procedures of docs/security.md on running clusters.</summary>
 public sealed class SecretRotationTests
 {
     [Fact]

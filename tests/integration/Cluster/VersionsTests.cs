@@ -8,7 +8,7 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 
 /// <summary>
 /// The life of a cluster on the major versions that the other tests do not run with: what the product asks of PostgreSQL and its programs differs between them
-/// (docs/postgres.md). PG_BIN_DIR runs everything else with one of them.
+/// (docs/contributing/postgres.md). PG_BIN_DIR runs everything else with one of them.
 /// </summary>
 public sealed class VersionsTests
 {

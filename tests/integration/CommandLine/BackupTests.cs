@@ -10,8 +10,8 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.CommandLine;
 
 /// <summary>
-/// <c>docs/barman.md</c> and <c>own-pgbackrest.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman.
-/// Also checks the statements of <c>docs/point-in-time-recovery.md</c>.
+/// <c>docs/backup.md</c> and <c>own-pgbackrest.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman.
+/// Also checks the statements of <c>docs/restore.md</c>.
 /// </summary>
 public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<BackupTests.Machines>
 {

@@ -9,7 +9,7 @@ namespace Patroni.Raft.IntegrationTests.CommandLine;
 
 /// <summary>
 /// <c>packaging/kubernetes.yml</c>: each pod is told a configuration that the program takes, and every name in it leads to something. Whether Kubernetes takes
-/// it was seen by hand, as docs/kubernetes.md says.
+/// it was seen by hand, as docs/automation.md says.
 /// </summary>
 public sealed class ManifestTests : IDisposable
 {

@@ -6,7 +6,7 @@ using Site = Patroni.Raft.IntegrationTests.CommandLine.BackupTests.Site;
 
 namespace Patroni.Raft.IntegrationTests.CommandLine;
 
-/// <summary><c>restore</c> delivers the point that it names or fails, with the recipes of <c>docs/barman.md</c>.</summary>
+/// <summary><c>restore</c> delivers the point that it names or fails, with the recipes of <c>docs/backup.md</c>.</summary>
 public sealed class RestoreTargetTests(RestoreTargetTests.Sites sites) : IClassFixture<RestoreTargetTests.Sites>
 {
     private const string PgBackRest = "pgBackRest", Barman = "Barman";

@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace Patroni.Raft.IntegrationTests.Drifts;
 
-/// <summary>The promise of docs/rehearsals.md, for the drifts of catalog.txt. DRIFT_SEED chooses other nodes and events.</summary>
+/// <summary>The promise of docs/monitoring.md, for the drifts of catalog.txt. DRIFT_SEED chooses other nodes and events.</summary>
 public sealed class DriftPropertyTests(ITestOutputHelper output)
 {
     private static readonly int Seed = int.Parse(Environment.GetEnvironmentVariable("DRIFT_SEED") ?? "1");

@@ -6,7 +6,7 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Raft;
 
-/// <summary>A follower returns behind a link that cuts long requests. Finding numbers as in docs/raft-log.md.</summary>
+/// <summary>A follower returns behind a link that cuts long requests. Finding numbers as in docs/contributing/raft-log.md.</summary>
 public sealed class CatchUpTests : InProcessGroup
 {
     private const int RequestBytes = 100_000;

@@ -3,7 +3,7 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Raft;
 
-/// <summary>Real processes over loopback. Finding numbers as in docs/raft-log.md.</summary>
+/// <summary>Real processes over loopback. Finding numbers as in docs/contributing/raft-log.md.</summary>
 public sealed class GroupTests
 {
     private static readonly string[] Quick = ["--election", "300,600"];

@@ -5,7 +5,7 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
 
-/// <summary>The applications' addresses of docs/rehearsals.md, with a virtual IP, HAProxy and PgBouncer.</summary>
+/// <summary>The applications' addresses of docs/monitoring.md, with a virtual IP, HAProxy and PgBouncer.</summary>
 public sealed class ClientPathTests
 {
     [Fact]

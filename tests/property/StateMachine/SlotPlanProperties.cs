@@ -13,7 +13,7 @@ using Xunit;
 namespace Patroni.Raft.PropertyTests.StateMachine;
 
 /// <summary>
-/// Whatever state and slots a node finds: after two turns of its plan, what a model of PostgreSQL has left keeps the promises of docs/slots.md.
+/// Whatever state and slots a node finds: after two turns of its plan, what a model of PostgreSQL has left keeps the promises of docs/settings.md.
 /// </summary>
 [Properties(Arbitrary = [typeof(CommandScripts)], QuietOnSuccess = true)]
 public sealed class SlotPlanProperties

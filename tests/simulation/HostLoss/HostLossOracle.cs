@@ -6,7 +6,7 @@ namespace Patroni.Raft.Simulation.HostLoss;
 /// <summary>(alone): the primary acknowledges a commit alone only after it has rightly dropped its last standby.</summary>
 internal sealed class HostLossOracle(World world)
 {
-    /// <summary>"About 3 s" in docs/synchronous.md.</summary>
+    /// <summary>"About 3 s" in docs/failover.md.</summary>
     private const int AbsenceLimitMs = 2_400;
 
     private readonly Dictionary<NodeName, long> absentSince = [];

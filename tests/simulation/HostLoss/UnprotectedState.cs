@@ -3,7 +3,7 @@ using Patroni.Raft.StateMachine.State;
 namespace Patroni.Raft.Simulation.HostLoss;
 
 /// <summary>A state in which the loss of one host needs an operator. The manual lists the same states.</summary>
-/// <param name="Title">The first cell of its row in docs/safety.md.</param>
+/// <param name="Title">The first cell of its row in docs/concepts.md.</param>
 /// <param name="Applies">Whether the cluster is in this state after the loss.</param>
 internal sealed record UnprotectedState(string Title, Func<World, SimNode, HostLossOracle, bool> Applies)
 {

@@ -51,7 +51,7 @@ public sealed class ConfigurationLoaderTests : IDisposable
         }
     }
 
-    /// <summary>It is what docs/manual-setup.md shows, and what packages bring.</summary>
+    /// <summary>It is what docs/automation.md shows, and what packages bring.</summary>
     [Fact]
     public void The_sample_of_one_node_loads()
     {

@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Patroni.Raft.UnitTests.Raft;
 
-/// <summary>The rules that the log itself enforces, whatever the consensus asks for. Finding numbers as in docs/raft-log.md.</summary>
+/// <summary>The rules that the log itself enforces, whatever the consensus asks for. Finding numbers as in docs/contributing/raft-log.md.</summary>
 public sealed class LogRulesTests : LogTestBase
 {
     [Fact]

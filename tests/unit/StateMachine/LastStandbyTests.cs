@@ -6,7 +6,7 @@ using static Patroni.Raft.UnitTests.StateMachine.RunningPrimary;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
 
-/// <summary>When a primary begins to commit without its last standby. The times are those of docs/synchronous.md.</summary>
+/// <summary>When a primary begins to commit without its last standby. The times are those of docs/failover.md.</summary>
 public sealed class LastStandbyTests
 {
     private readonly RunningPrimary primary = new();

@@ -139,7 +139,7 @@ public sealed class LifecycleDocumentTests
         Append(text, "Node maintenance and manual fence", "Two independent modes of a member.", ModeLifecycle.Table.Rows, ModeState.Off);
         Append(text, ModeLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Operation", "At most one [operation](../cluster-operations.md) runs at a time.", OperationLifecycle.Table.Rows, OperationState.Idle);
+        Append(text, "Operation", "At most one [operation](../maintenance.md#cluster-operations) runs at a time.", OperationLifecycle.Table.Rows, OperationState.Idle);
         Append(text, OperationLifecycle.Table.Guards);
         text.Append(
             "\n## Plain values\n\nThese values have no diagram, because they change freely or only increase:\n\n- The dynamic "

@@ -4,7 +4,7 @@ using Npgsql;
 
 namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
 
-/// <summary>Gives every node its own two files for each password, and does to them what docs/secrets.md tells an operator to do.</summary>
+/// <summary>Gives every node its own two files for each password, and does to them what docs/security.md tells an operator to do.</summary>
 internal sealed class SecretFiles(TestCluster cluster)
 {
     /// <summary>Begins every password, so that one search finds them all.</summary>
