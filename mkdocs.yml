@@ -73,6 +73,11 @@ nav:
   - For contributors:
       - Architecture: contributing/architecture.md
       - State diagrams: contributing/lifecycle.md
+      - Safety arguments: contributing/safety.md
+      - Elections and promotions: contributing/failover.md
+      - Health checks: contributing/health.md
+      - Proxy internals: contributing/proxy.md
+      - Backup internals: contributing/backups.md
       - Raft log: contributing/raft-log.md
       - Lease and fencing: contributing/lease-and-fencing.md
       - PostgreSQL management: contributing/postgres.md

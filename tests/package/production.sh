@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154,SC2317,SC2329
-# Sourced by run: docs/production.md as printed, and then the loss of all machines from docs/backup.md.
+# Sourced by run: docs/production.md as printed, and then the loss of all machines from docs/restore.md.
 
 # printed_lines PAGE HEADING: the console blocks of a section, with the addresses of the test network.
 printed_lines() {
@@ -94,14 +94,18 @@ rebuilds_from_the_repository() {
   local name
   boot_production_hosts || return
   for name in "${hosts[@]}"; do on "$name" 'sudo apt install -y ./patroni-raft_*_amd64.deb' || return; done
-  follow backup.md 'A new cluster from a backup' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
+  follow restore.md 'The whole site is lost. What must I have kept, and how do I rebuild?' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
 }
 
 walk_the_manual() {
-  local page walk=(python3 -B "$root/tests/package/manual/walk.py")
-  for page in $("${walk[@]}" --list); do
-    is_chosen "page/$page" || continue
-    held "$page works on the production cluster" as_client "${walk[@]}" "$dir" "$page"
+  local name walk=(python3 -B "$root/tests/package/manual/walk.py")
+  for name in $("${walk[@]}" --list); do
+    is_chosen "page/$name" || continue
+    held "the walk $name works on the production cluster" as_client "${walk[@]}" "$dir" "$name"
+  done
+  for name in $("${walk[@]}" --list); do
+    is_chosen "proxied/$name" || continue
+    held "the walk $name works with two proxies and their clients" as_client "${walk[@]}" "$dir" "$name" --proxies
   done
 }
 

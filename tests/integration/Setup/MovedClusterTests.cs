@@ -35,7 +35,7 @@ public sealed class MovedClusterTests
         await cluster.RefusedAsync("--new-address", "raft", "force-new-cluster", primary.File, "--force");
         await cluster.MustAsync("raft", "force-new-cluster", "--new-address", primary.File, "--force");
         primary.Start();
-        await Wait.UntilAsync("the moved agent", async () => (await cluster.TryAsync("raft", "members", "-c", primary.File)).Output.Contains(primary.Api));
+        await Wait.UntilAsync("the moved agent", async () => (await primary.GetAsync("/patroni")).Json is not null);
         await cluster.MustAsync("start-cluster", "-c", primary.File);
         foreach (SetupNode node in replicas) await cluster.MustAsync("join", "--replace", await cluster.TokenAsync(primary), "--file", node.File);
 

@@ -70,10 +70,12 @@ class Cluster:
         staged.write_text(self.run('patroni-raft tls show 2>/dev/null'))
         staged.replace(self.directory / 'ca.crt')
 
+    def target(self, host, port):
+        return (f'host={host} port={port} user=app connect_timeout=5 keepalives_idle=2 keepalives_interval=1 '
+                f'tcp_user_timeout=8000 sslmode=verify-full sslrootcert={self.directory}/ca.crt')
+
     def sql(self, statement, host='10.34.0.10', port=5432):
-        target = (f'host={host} port={port} user=app connect_timeout=5 keepalives_idle=2 keepalives_interval=1 '
-                  f'tcp_user_timeout=8000 sslmode=verify-full sslrootcert={self.directory}/ca.crt')
-        return output_of(['psql', '-XAtq', target, '-c', statement],
+        return output_of(['psql', '-XAtq', self.target(host, port), '-c', statement],
                          env={**os.environ, 'PGPASSWORD': 'choose-a-password'})
 
 

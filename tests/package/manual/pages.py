@@ -1,4 +1,4 @@
-"""The way through each page. A page begins with node1 as the primary, and undoes the settings that others depend on."""
+"""The walks through the pages. A walk begins with node1 as the primary, and undoes settings that others depend on."""
 from cluster import HOSTS, until
 
 FILE = '/etc/patroni-raft/main.yml'
@@ -35,10 +35,9 @@ def move_data(walk):
 
 
 def maintenance(walk):
-    for heading in ('Switchover', 'Rolling restart', 'Restart single members', 'Change settings', 'Pause the cluster'):
+    for heading in ('Switchover', 'Rolling restart', 'Restart single members', 'Pause the cluster'):
         walk.section(heading, user='postgres')
         walk.settle()
-    await_setting(walk, 'max_connections', 150)
     walk.lead_on('node2')
     walk.section('Schedule a switchover', host='node2', user='postgres')
     walk.do('patroni-raft switchover --candidate node1 --scheduled "$(date -Iseconds -d +15seconds)" --force')
@@ -60,12 +59,28 @@ def maintenance(walk):
     walk.text('patroni-raft start-cluster')
 
 
-def troubleshooting(walk):
-    walk.section('Troubleshooting')
-    walk.section('Re-clone a replica')
+def reboots(walk):
+    """A container has no updates and cannot reboot, so a restart of the service takes the place of these steps."""
+    heading = 'Install security updates and reboot all machines'
+    walk.lead_on('node3')
+    for block in (0, 1, 2):
+        walk.section(heading, block)
+    walk.section(heading, 3, host='node3', replace={'sudo apt': 'true'})
+    walk.section(heading, 4, host='node3', replace={'reboot': f'restart {UNIT}'})
+    walk.until("patroni-raft list -f tsv | grep 'node3.*streaming'")
+    walk.section(heading, 5)
+
+
+def kill_primary(walk):
     walk.lead_on('node1')
     walk.do(f'systemctl kill -s KILL {UNIT}; systemctl stop {UNIT}; ip address flush dev eth0 to 10.34.0.10/32')
     walk.until("patroni-raft list -f tsv | grep 'node[23].*Leader.*running'", host='node2')
+
+
+def troubleshooting(walk):
+    walk.section('There is no primary. What do I type first?')
+    walk.section('Re-clone a replica')
+    kill_primary(walk)
     walk.section('After a failover', host='node2')
     walk.do(f'systemctl start {UNIT}')
 
@@ -73,6 +88,8 @@ def troubleshooting(walk):
 def everyday_changes(walk):
     walk.section('Change a PostgreSQL parameter')
     await_setting(walk, 'work_mem', '16MB')
+    walk.section('Example: raise the connection limit', user='postgres')
+    await_setting(walk, 'max_connections', 150)
     walk.section('Add an extension')
     await_setting(walk, 'shared_preload_libraries', 'pg_stat_statements,auto_explain')
     walk.settle()
@@ -86,6 +103,7 @@ def tls(walk):
     walk.section('Turn on TLS in an existing cluster')
     for block in (0, 1):
         walk.section('Replace the CA', block)
+        walk.call(lambda running: running.await_proxies())
         walk.call(lambda running: running.cluster.give_ca_to_client())
 
 
@@ -97,6 +115,7 @@ def secrets(walk):
     walk.section('Change the superuser, replication or rewind password', user='postgres',
                  replace={'psql': f"printf '%s\\n' '{password}' '{password}' | psql"})
     walk.until("patroni-raft secrets | grep -E 'replication +[|] node1, node2, node3 +[|] A +[|] B +[|] B'")
+    walk.call(lambda running: running.await_proxies())
     edit_files(walk, '/second_password:/,/ password:/{/ password:/d; s/second_password/password/}')
     walk.do('patroni-raft restart main node2 --force')
 
@@ -185,6 +204,7 @@ def tuning(walk):
 
 
 def connecting(walk):
+    walk.section('Which connection string to use')
     walk.section('Multi-host URI')
     walk.section('Drivers')
     walk.section('Virtual IP')
@@ -231,6 +251,19 @@ def backup(walk):
     walk.section('Turn backups off')
     walk.do('rm -r /mnt/backups/*')
     walk.section('Set up backups')
+
+
+def restore_table(walk):
+    heading = 'Get one table back'
+    walk.do("psql app -c 'CREATE TABLE dropped AS SELECT 7 AS id'", user='postgres')
+    target = walk.do("psql -XAtc 'SELECT now()'", user='postgres')
+    walk.do("psql app -c 'DROP TABLE dropped'", user='postgres')
+    walk.section(heading, 0, user='postgres', replace={"2027-01-02 14:04:59+01'": f"{target}' >~/restore.out"})
+    socket = walk.do("grep -oP 'psql -h \\K\\S+' ~/restore.out", user='postgres')
+    walk.section(heading, 1, user='postgres', replace={'SOCKET_DIR': socket, 'orders': 'dropped'})
+    walk.section(heading, 2, user='postgres')
+    walk.do(f"psql -XAt app -c 'TABLE dropped' -c 'DROP TABLE dropped' | grep -x 7 && ! ls {socket}/.s.PGSQL.*",
+            user='postgres')
 
 
 def point_in_time_recovery(walk):
@@ -297,6 +330,7 @@ def proxy(walk):
     await_proxy(walk)
     walk.lead_on('node2')
     walk.do('patroni-raft events | grep 10.34.0.3:6432')
+    walk.until("patroni-raft proxy list | grep '10.34.0.3.*6432.*works'")
 
     workers = walk.do('pgrep -x haproxy | xargs', host='node3')
     walk.section('Update a proxy', host='node3')
@@ -322,10 +356,14 @@ def proxy(walk):
     walk.section('Remove a proxy', 1, host='node3')
 
 
-# backup.md shows a recovery window with one period, and an accepted restore adds a second. So that page comes first.
+# The page of each walk, in the order of a run. The walk of backups shows a recovery window with one period, and an
+# accepted restore adds a second period, so the backups come first.
 PAGES = {
-    page.__name__.replace('_', '-') + '.md': page
-    for page in (maintenance, troubleshooting, tls, configuration, membership, everyday_changes, secrets, sites, slots,
-                 synchronous, backup, failover, upgrades, topologies, connecting, point_in_time_recovery, tuning,
-                 wal_archive, proxy)
+    proxy: 'proxy.md', maintenance: 'maintenance.md', reboots: 'maintenance.md', troubleshooting: 'troubleshooting.md',
+    tls: 'tls.md', configuration: 'configuration.md', membership: 'membership.md', everyday_changes: 'settings.md',
+    secrets: 'security.md', sites: 'topologies.md', slots: 'settings.md', synchronous: 'failover.md',
+    backup: 'backup.md', failover: 'failover.md', upgrades: 'upgrades.md', topologies: 'topologies.md',
+    connecting: 'connecting.md', restore_table: 'restore.md', point_in_time_recovery: 'restore.md',
+    tuning: 'settings.md', wal_archive: 'backup.md',
 }
+WALKS = {steps.__name__.replace('_', '-'): steps for steps in PAGES}

@@ -1,8 +1,9 @@
-"""Takes the cluster of docs/production.md through a page of the manual.
+"""Takes the cluster of docs/production.md through the manual.
 
-walk.py DIRECTORY PAGE   follows the page. DIRECTORY has the ssh_config of the hosts, and the client's ca.crt
-walk.py --list           prints the pages
-walk.py --check          fails if a page has commands that no walk runs, and that untested.txt does not list
+walk.py DIRECTORY WALK              runs a walk. DIRECTORY has the ssh_config of the hosts, and the client's ca.crt
+walk.py DIRECTORY WALK --proxies    the same with two proxies and their clients, and then a switchover and a lost host
+walk.py --list                      prints the walks
+walk.py --check                     fails if a page has commands that no walk runs, and that untested.txt does not list
 """
 import os
 import sys
@@ -10,7 +11,8 @@ from pathlib import Path
 
 import markdown
 from cluster import Cluster, Writer, until
-from pages import PAGES
+from pages import PAGES, WALKS
+from proxies import Proxies
 
 
 class Outline:
@@ -51,7 +53,12 @@ class Outline:
 class Walk(Outline):
     def __init__(self, page, cluster):
         super().__init__(page)
-        self.cluster, self.writer = cluster, Writer(cluster)
+        self.cluster, self.writer, self.proxies = cluster, Writer(cluster), None
+
+    def await_proxies(self):
+        """Waits until the proxies, if there are any, have updated themselves."""
+        if self.proxies:
+            self.proxies.await_updates()
 
     def do(self, command, shown=(), replace=None, **where):
         for placeholder, value in (replace or {}).items():
@@ -73,26 +80,34 @@ def check():
     untested = set()
     for path in markdown.DOCS.glob('*.md'):
         outline = Outline(path.name)
-        if path.name in PAGES:
-            PAGES[path.name](outline)
+        for steps in PAGES:
+            if PAGES[steps] == path.name:
+                steps(outline)
         for heading, blocks in outline.sections.items():
             if any((heading, index) not in outline.covered for index in range(len(blocks))):
-                untested.add(f'{path.name}#{heading}' if path.name in PAGES else path.name)
+                untested.add(f'{path.name}#{heading}' if path.name in PAGES.values() else path.name)
     assert untested <= listed.keys(), f'Add these to pages.py, or to untested.txt: {sorted(untested - listed.keys())}'
     assert untested >= listed.keys(), f'Remove these from untested.txt: {sorted(listed.keys() - untested)}'
 
 
-def follow(directory, page):
-    walk = Walk(page, Cluster(Path(directory)))
+def follow(directory, name, option=None):
+    steps = WALKS[name]
+    walk = Walk(PAGES[steps], Cluster(Path(directory)))
     walk.lead_on('node1')
-    PAGES[page](walk)
+    proxies = Proxies(walk.cluster) if option == '--proxies' else None
+    # The walk through proxy.md sets up and removes a proxy of its own.
+    if proxies and name != 'proxy':
+        walk.proxies = proxies.set_up()
+    steps(walk)
     walk.lead_on('node1')
+    if proxies:
+        (walk.proxies or proxies.set_up()).survive_leader_changes()
     walk.writer.finish()
 
 
 if __name__ == '__main__':
     if sys.argv[1] == '--list':
-        print(*PAGES, sep='\n')
+        print(*WALKS, sep='\n')
     elif sys.argv[1] == '--check':
         check()
     else:
