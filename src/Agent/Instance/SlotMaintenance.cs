@@ -81,10 +81,16 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     {
         PostgresSettings settings = instance.Settings;
         if (KeepsFeeds) return await KeepFeedsAsync(settings, duties, cancellation);
-        await using LocalServer server = LocalServer.Of(settings, Limit);
+        await using LocalServer server = ServerFor(duties, settings, Limit);
         await using LocalServer replication = LocalServer.ForReplication(settings);
         return await Slots.CarryOutAsync(server, replication, duties, cancellation);
     }
+
+    /// <summary>Under writes, slots advance all the time.</summary>
+    private static LocalServer ServerFor(ImmutableArray<SlotDuty> duties, PostgresSettings settings, TimeSpan? limit) =>
+        duties.All(static duty => duty.Step is SlotStep.Advance or SlotStep.Keep)
+            ? LocalServer.ForPolling(settings, limit)
+            : LocalServer.Of(settings, limit);
 
     /// <summary>A logical slot belongs to a database, and is made and moved in it.</summary>
     private static async Task<SlotChanges> KeepFeedsAsync(PostgresSettings settings, ImmutableArray<SlotDuty> duties, CancellationToken cancellation)
@@ -92,7 +98,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
         SlotChanges all = new([], []);
         foreach (SlotDuty duty in duties)
         {
-            await using LocalServer server = LocalServer.Of(settings with { Database = duty.Feed!.Database }, null);
+            await using LocalServer server = ServerFor([duty], settings with { Database = duty.Feed!.Database }, null);
             SlotChanges made = await (duty.Step == SlotStep.Mark
                 ? Slots.MarkAsync(settings, duty, cancellation)
                 : Slots.CarryOutAsync(server, server, [duty], cancellation));

@@ -23,7 +23,7 @@ internal sealed class ProgramRehearsal
 
         string path = settings.Binary("postgres");
         DateTime changed = File.GetLastWriteTimeUtc(path);
-        if ((known.Path, known.Changed) != (path, changed))
+        if (known.Installed is null || (known.Path, known.Changed) != (path, changed))
             known = (path, changed, await Installation.ReadAsync(Path.GetDirectoryName(path) ?? "", cancellation));
         if (known.Installed is not { } installed || installed.Major != major || installed.Minor <= minor) return [];
         string version = $"{major}.{installed.Minor}";

@@ -87,6 +87,8 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
     {
         if (files.Services.FirstOrDefault(one => one.Program == program) is not { HasUnloadedFiles: true } service) return;
         await service.ReloadAsync(ConfirmAsync, terminal, cancellation);
+        // The service is recorded as having these files, so a restart must find them too.
+        foreach (string path in replaced.Keys.Where(path => Path.GetDirectoryName(path) == program.Directory).ToList()) replaced.Remove(path);
 
         async Task ConfirmAsync()
         {

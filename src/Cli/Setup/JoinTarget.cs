@@ -87,7 +87,8 @@ internal sealed class JoinTarget
             [var one] => throw new CliException($"The cluster already has the member {one.Name} at {one.RaftAddress}. If that node has lost its disk, "
                 + $"add --replace. For another node, use {(one.Name == node.Name ? "--name" : "--address or other ports")}."),
             _ => throw new CliException($"The name {node.Name} and the address {node.RaftAddress} belong to different members. "
-                + "Use --name with the name of the lost member."),
+                + "Use --name with the name of the lost member. If that address has passed to this machine, first run "
+                + $"'patroni-raft raft remove {same.First(member => member.Name != node.Name).Name}' on a member."),
         };
     }
 

@@ -50,7 +50,8 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
             TlsReply? tls = await Machine.FetchTlsAsync(node, members, cancellation);
             using SignedClient client = SignedClient.Of(node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls?.State)), members);
             JoinTarget cluster = await JoinTarget.ReadAsync(new(client.Api), members, terminal, cancellation);
-            return cluster.Predecessor(Addresses, replaces: true) is { } known
+            // A non-voter stays registered, but has the same trouble as a node that was removed.
+            return cluster.Predecessor(Addresses, replaces: true) is { } known && (known.LeftBehind || known.Voter)
                 ? known.LeftBehind
                 : !AsksOneOf(cluster.Members) || (tls is not null && !File.Exists(new TlsDirectory(node.Raft.DataDirectory).StateFile));
         }
@@ -67,7 +68,11 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
     {
         using SignedClient ofAgent = SignedClient.Of(node);
         StatusResponse? own = await ofAgent.Api.TryReadAsync<StatusResponse>(new(node.RestApi.Url), "/patroni", cancellation);
-        if (own?.Raft is { Leader.Value: not null, Removed: not true }) return false;
+        if (own?.Raft is { Leader.Value: not null, Removed: not true })
+        {
+            await RequireSameGroupAsync(ofAgent.Api, cancellation);
+            return false;
+        }
         if (own is { State: "running", Role: "primary" })
             throw new CliException($"{node.Name} is running as primary, and is not replaced. Run 'patroni-raft raft status'.");
         if (members.Count == 0)
@@ -142,6 +147,19 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
     /// <summary>Has the Raft leader add the running agent.</summary>
     public Task AddAsync(CancellationToken cancellation) =>
         ChangeAsync(HttpMethod.Post, "/raft/members", ApiJson.ToTree(new AddVoterRequest($"{node.Raft.SelfAddress}")), cancellation);
+
+    /// <summary><c>force-new-cluster</c> on two machines leaves two groups, each with a Raft leader.</summary>
+    private async Task RequireSameGroupAsync(ApiClient api, CancellationToken cancellation)
+    {
+        foreach (Uri member in named)
+        {
+            if (await api.TryReadAsync<RaftMembersResponse>(member, "/raft/members", cancellation) is not { } group
+                || group.Members.Concat(group.NonVoters ?? []).Any(one => one.Address == Addresses.RaftAddress)) continue;
+            throw new CliException($"{node.Name} runs in another Raft group than {member.Authority}, as after 'raft force-new-cluster' on "
+                + "both. To give up this node's group, stop its agent, move its PostgreSQL data away if it has been a primary "
+                + "since, and repeat the command.");
+        }
+    }
 
     private bool AsksOneOf(IEnumerable<NodeAddresses> present) =>
         node.Raft.AsksToJoin && present.Any(member => node.Raft.Join.Any(url => url.Authority == MemberChecks.Api(member).Authority));

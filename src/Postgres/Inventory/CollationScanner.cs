@@ -99,7 +99,7 @@ public sealed class CollationScanner
     {
         try
         {
-            await using LocalServer server = LocalServer.Of(settings, StatementLimit);
+            await using LocalServer server = LocalServer.ForPolling(settings, StatementLimit);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
             limit.CancelAfter(AnswerLimit);

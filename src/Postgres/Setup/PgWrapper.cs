@@ -9,11 +9,11 @@ namespace Patroni.Raft.Postgres.Setup;
 /// clusters, and a managed data directory is never registered, because a purge of the package would delete it. A line in
 /// <c>.postgresqlrc</c> of the agent's user names the server instead.
 /// </summary>
-/// <param name="Scope">The cluster.</param>
+/// <param name="Owner">The cluster and the member.</param>
 /// <param name="SocketDirectory">Where the server has its socket.</param>
 /// <param name="Port">The server's port.</param>
 /// <param name="Home">The home directory of the agent's user.</param>
-public sealed record PgWrapper(string Scope, string SocketDirectory, int Port, string Home)
+public sealed record PgWrapper(string Owner, string SocketDirectory, int Port, string Home)
 {
     private const string Program = "/usr/share/postgresql-common/pg_wrapper", Mark = "# managed by patroni-raft for ";
     private const int DefaultPort = 5432;
@@ -36,7 +36,7 @@ public sealed record PgWrapper(string Scope, string SocketDirectory, int Port, s
         File.Exists(Program) && settings.Binary("postgres").StartsWith("/usr/lib/postgresql/", StringComparison.Ordinal)
         && PostmasterPidFile.Read(settings.DataDir) is { SocketDirectory: "/run/postgresql" or "/var/run/postgresql" } server
         && Environment.GetFolderPath(Environment.SpecialFolder.UserProfile) is { Length: > 0 } home
-            ? new(settings.Scope, server.SocketDirectory, server.Port, home)
+            ? new($"{settings.Scope}/{settings.Name}".ReplaceLineEndings(" "), server.SocketDirectory, server.Port, home)
             : null;
 
     /// <summary>The line for a major version.</summary>
@@ -47,11 +47,16 @@ public sealed record PgWrapper(string Scope, string SocketDirectory, int Port, s
     {
         try
         {
-            string[] lines = DurableFile.TryRead(UserFile)?.TrimEnd('\n').Split('\n') ?? [];
-            string wanted = $"{Entry(major)} {Mark}{Scope.ReplaceLineEndings(" ")}";
-            if (lines.Contains(wanted) || !lines.Where(IsEntry).All(MayReplace) || HasSharedEntry()) return;
-            if (!lines.Any(IsEntry) && DebianClusters.HasDataOnAnotherPort(Registry, Port)) return;
-            DurableFile.Write(Libc.RealPath(UserFile) ?? UserFile, string.Join('\n', [.. lines.Where(line => !IsEntry(line)), wanted, ""]),
+            string[] lines = DurableFile.TryRead(UserFile)?.TrimEnd('\n').Split('\n') ?? [], entries = [.. lines.Where(IsEntry)];
+            string own = $"{Entry(major)} {Mark}{Owner}";
+            // The wrapper takes the first entry, so the line would hide one that the operator adds later.
+            bool hasOperatorsEntry = entries.Any(static line => !line.Contains(Mark, StringComparison.Ordinal)) || HasSharedEntry();
+            string[] wanted = hasOperatorsEntry ? [.. lines.Where(line => !IsOwn(line))]
+                : entries.Any(IsOwn) || ((Port == DefaultPort || entries.Length == 0) && !ReachesAnotherServer())
+                    ? [.. lines.Where(static line => !IsEntry(line)), own]
+                : lines;
+            if (wanted.Order().SequenceEqual(lines.Order())) return;
+            DurableFile.Write(Libc.RealPath(UserFile) ?? UserFile, string.Join('\n', [.. wanted, ""]),
                 UnixFileMode.UserRead | UnixFileMode.UserWrite);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -65,12 +70,15 @@ public sealed record PgWrapper(string Scope, string SocketDirectory, int Port, s
     {
         ToolResult variables = await RunAsync(Program, "env"), dump = await RunAsync("/usr/bin/pg_dump", "--version");
         if (!variables.IsSuccess || !dump.IsSuccess) return $"pg_wrapper fails ({(dump.IsSuccess ? variables : dump).Describe()})";
-        string port = variables.Output.Split('\n').FirstOrDefault(static line => line.StartsWith("PGPORT=", StringComparison.Ordinal))
-            ?.Split('=')[1] ?? $"{DefaultPort}";
-        return port != $"{Port}" ? $"psql and pg_dump connect to port {port}, and not to {Port}"
+        string host = Variable("PGHOST") ?? SocketDirectory, port = Variable("PGPORT") ?? $"{DefaultPort}";
+        bool isLocal = host == SocketDirectory || host is "localhost" or "127.0.0.1" or "/run/postgresql" or "/var/run/postgresql";
+        return !isLocal || port != $"{Port}" ? $"psql and pg_dump connect to {host}:{port}, and not to {SocketDirectory}:{Port}"
             : Installation.Parse("", dump.Output) is { } client && client.Major != major
                 ? $"pg_dump has version {client.Major}, and the server has {major}"
             : null;
+
+        string? Variable(string name) =>
+            variables.Output.Split('\n').FirstOrDefault(line => line.StartsWith(name + "=", StringComparison.Ordinal))?[(name.Length + 1)..];
 
         Task<ToolResult> RunAsync(string file, string argument) => Tool.RunAsync(
             new() { File = file, Arguments = [argument], WorkingDirectory = "/", WholeEnvironment = [$"HOME={Home}", "PATH=/usr/bin:/bin"] },
@@ -79,8 +87,11 @@ public sealed record PgWrapper(string Scope, string SocketDirectory, int Port, s
 
     private static bool IsEntry(string line) => !string.IsNullOrWhiteSpace(line.Split('#')[0]);
 
-    /// <summary>Of several agents on a host, the one on the default port has the line, or else the first.</summary>
-    private bool MayReplace(string line) => line.Split(Mark) is [_, var scope] && (scope == Scope || Port == DefaultPort);
+    private bool IsOwn(string line) => line.EndsWith(Mark + Owner, StringComparison.Ordinal);
+
+    /// <summary>Whether scripts may rely on the clients' present default: a registered cluster with tables, or any server on port 5432.</summary>
+    private bool ReachesAnotherServer() => DebianClusters.HasDataOnAnotherPort(Registry, Port)
+        || (Port != DefaultPort && File.Exists(Path.Combine(SocketDirectory, $".s.PGSQL.{DefaultPort}.lock")));
 
     private bool HasSharedEntry() => (DurableFile.TryRead(SharedFile) ?? "").Split('\n').Where(IsEntry)
         .Any(static line => line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[0] is var user

@@ -45,10 +45,10 @@ public sealed class LocalServer : IAsyncDisposable
         { SkipsBrokenLibraries = true };
 
     /// <summary>
-    /// The same for the recurring checks, which only read. pgaudit leaves these sessions out, because it would log half a
-    /// gigabyte a day. It still logs the agent's changes, and all other sessions of the superuser.
+    /// The same for recurring work, which only reads or advances slots. pgaudit leaves these sessions out, because it would
+    /// log half a gigabyte a day. It still logs the agent's other changes, and all other sessions of the superuser.
     /// </summary>
-    internal static LocalServer ForPolling(PostgresSettings settings, TimeSpan? statementTimeout) =>
+    public static LocalServer ForPolling(PostgresSettings settings, TimeSpan? statementTimeout) =>
         new(() => RunningAddress(settings, settings.Superuser), settings.Superuser, settings.Database,
             () => SessionOptions.OfSuperuser(settings.DataDir, statementTimeout) + " -c pgaudit.log=none")
         { SkipsBrokenLibraries = true };

@@ -48,6 +48,14 @@ public static class ReadinessDecisions
         if (view is not { Observed: { Raft.IsOnlyVoter: true, Agent.ShutdownRequested: false }, MayBeWritable: false, State.Generation: > 1 }
             || !view.State.Peers.TryGetValue(view.Self, out Peer? known) || known.Kind != own.Kind
             || known.RaftAddress == own.RaftAddress) return null;
+        // The removal takes these marks with it.
+        if (view.MissingWal is not null || DivergedDataRules.Reason(view.Observed) is not null
+            || view.State.Members.GetValueOrDefault(view.Self)?.Fence is not null)
+        {
+            return Decision.Do(NodeRule.NodeNameTaken, "this member is fenced, or its data is diverged or went back in time, so it "
+                + "cannot be the first node of a moved cluster; run 'patroni-raft raft force-new-cluster --new-address' on another "
+                + "member, and then 'patroni-raft join --replace TOKEN' here", new EndAgent(true));
+        }
         if (view.State.Lease is { } lease && lease.Holder == view.Self)
             return Busy(view) ?? LeaseDecisions.OfFormerGeneration(view, lease);
 

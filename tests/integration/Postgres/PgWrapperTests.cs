@@ -8,7 +8,7 @@ public sealed class PgWrapperTests : IDisposable
 {
     private readonly string home = Directory.CreateTempSubdirectory("wrapper").FullName;
 
-    private PgWrapper Wrapper => new("main", "/run/postgresql", 5544, home)
+    private PgWrapper Wrapper => new("main/a", home, 5544, home)
     {
         SharedFile = Path.Combine(home, "user_clusters"),
         Registry = Path.Combine(home, "registry"),
@@ -24,10 +24,12 @@ public sealed class PgWrapperTests : IDisposable
     public async Task Real_wrapper_follows_the_line()
     {
         int major = Directory.GetDirectories("/usr/lib/postgresql").Max(static path => int.Parse(Path.GetFileName(path)));
-        Assert.Contains("not to 5544", await Wrapper.WhyMissedAsync(major, default));
+        Assert.Contains($"not to {home}:5544", await Wrapper.WhyMissedAsync(major, default));
         Wrapper.PointAt(major);
         Assert.Null(await Wrapper.WhyMissedAsync(major, default));
         Assert.Contains($"pg_dump has version {major}", await Wrapper.WhyMissedAsync(major + 1, default));
+        File.WriteAllText(Wrapper.UserFile, $"{major} elsewhere:5544 *\n");
+        Assert.Contains("connect to elsewhere:5544", await Wrapper.WhyMissedAsync(major, default));
     }
 
     [Fact]
@@ -36,7 +38,7 @@ public sealed class PgWrapperTests : IDisposable
         File.WriteAllText(Wrapper.UserFile, "# a note\r\n");
         Wrapper.PointAt(15);
         Wrapper.PointAt(17);
-        Assert.Equal(["17 /run/postgresql:5544 *"], Entries);
+        Assert.Equal([$"17 {home}:5544 *"], Entries);
         Assert.StartsWith("# a note\r\n", File.ReadAllText(Wrapper.UserFile));
     }
 
@@ -51,17 +53,31 @@ public sealed class PgWrapperTests : IDisposable
         File.WriteAllText(Wrapper.UserFile, "15 other *");
         Wrapper.PointAt(17);
         Assert.Equal("15 other *", File.ReadAllText(Wrapper.UserFile));
+
+        File.Delete(Wrapper.UserFile);
+        Wrapper.PointAt(17);
+        File.AppendAllText(Wrapper.UserFile, "15 later *\n");
+        Wrapper.PointAt(17);
+        Assert.Equal(["15 later *"], Entries);
+    }
+
+    [Fact]
+    public void Unregistered_server_on_the_default_port_keeps_its_clients()
+    {
+        File.WriteAllText(Path.Combine(home, ".s.PGSQL.5432.lock"), "");
+        Wrapper.PointAt(17);
+        Assert.Empty(Entries);
     }
 
     [Fact]
     public void Of_two_agents_the_one_on_the_default_port_has_the_line()
     {
         Wrapper.PointAt(15);
-        (Wrapper with { Scope = "second", Port = 5545 }).PointAt(15);
-        Assert.Equal(["15 /run/postgresql:5544 *"], Entries);
-        (Wrapper with { Scope = "third", Port = 5432 }).PointAt(16);
+        (Wrapper with { Owner = "main/b", Port = 5545 }).PointAt(15);
+        Assert.Equal([$"15 {home}:5544 *"], Entries);
+        (Wrapper with { Owner = "other/a", Port = 5432 }).PointAt(16);
         Wrapper.PointAt(15);
-        Assert.Equal(["16 /run/postgresql:5432 *"], Entries);
+        Assert.Equal([$"16 {home}:5432 *"], Entries);
     }
 
     [Fact]

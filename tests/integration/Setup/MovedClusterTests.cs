@@ -37,6 +37,7 @@ public sealed class MovedClusterTests
         primary.Start();
         await Wait.UntilAsync("the moved agent", async () => (await primary.GetAsync("/patroni")).Json is not null);
         await cluster.MustAsync("start-cluster", "-c", primary.File);
+        await RefuseRivalAsync(cluster, primary, replicas[1]);
         foreach (SetupNode node in replicas) await cluster.MustAsync("join", "--replace", await cluster.TokenAsync(primary), "--file", node.File);
 
         await primary.SqlAsync("INSERT INTO t VALUES (8)");
@@ -55,6 +56,16 @@ public sealed class MovedClusterTests
         await cluster.BackupAsync(primary, "now");
         Assert.Equal(backups, BackupSteps.FullBackups(Path.Combine(cluster.Root, "repository")));
         await replicas[1].IsQuorumStandbyAsync();
+    }
+
+    /// <summary>The operator has followed the advice on a second machine too.</summary>
+    private static async Task RefuseRivalAsync(SetupCluster cluster, SetupNode primary, SetupNode rival)
+    {
+        await cluster.MustAsync("raft", "force-new-cluster", "--new-address", rival.File, "--force");
+        rival.Start();
+        await Wait.UntilAsync("the rival's agent", async () => (await rival.GetAsync("/patroni")).Json?["raft"]?["role"]?.ToString() == "leader");
+        await cluster.RefusedAsync("another Raft group", "join", "--replace", await cluster.TokenAsync(primary), "--file", rival.File);
+        await rival.StopAsync();
     }
 
     private static async Task RejoinAfterLostQuorumAsync(SetupCluster cluster, SetupNode lost, SetupNode emptied, SetupNode survivor)

@@ -68,11 +68,13 @@ public sealed class RegistrationTests
         cluster.Accept(new RaiseGeneration(2, "moved"));
         AssertEnds("node.name-taken", Moved(false));
         Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(Moved(true).WithMayBeWritable(true)).Effects));
+        AssertEnds("node.name-taken", Moved(true) with { MissingWal = new(new(1), new(1000)) });
 
         cluster.Accept(Assert.IsType<GiveAway>(Next()).Command);
         // The new address was that of another member.
         foreach (string stale in new[] { "b", "a" })
         {
+            Assert.Equal("node.moved", NodeDecisions.Decide(Moved(true)).Rule);
             Assert.Equal(new RemovePeer(new(stale)), Assert.IsType<Propose>(Next()).Command);
             cluster.Accept(new RemovePeer(new(stale)));
         }
