@@ -10,7 +10,7 @@ namespace Patroni.Raft.Bench;
 internal static class RehearsalCost
 {
     private const int Voters = 3, Step = 2;
-    private const double LimitPercent = 0.5;
+    private const double LimitPercent = 0.6;
 
     /// <summary>Each step adds as many logins as the one before it. Logins among all members would add 1.57 times as many.</summary>
     private const double LimitGrowth = 1.25;

@@ -15,16 +15,17 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from client import Client
+from client import Client, Crowd
 from hosts import BIN_DIR, Cluster, Host, run, run_in_namespaces, wait
 from pgbench import PGBENCH, Load, throughput
-from proxies import ENDPOINT, Balancer, Proxy
+from proxies import ENDPOINT, Balancer, PlainProxy, Proxy
 from takeover import Patroni
 
-CASES = ["memory", "switchover", "stop", "slowness", "balancer", "loss", "tuning"]
+CASES = ["memory", "switchover", "stop", "slowness", "balancer", "loss", "tuning", "paced", "throughput"]
 PATRONI_CASES = ["switchover", "stop", "loss"]
 BACKLOG_SEGMENTS = 20
 WARM_UP_SECONDS = 10
+CROWD = 1000
 
 
 def install_slow_archive() -> Path:
@@ -69,11 +70,12 @@ class Cases:
         wait("the standbys and the archive", has_caught_up)
         return primary
 
-    def measure(self, target: str, runs: int, events: dict[str, Callable[[Host], object]]) -> None:
+    def measure(self, target: str, runs: int, events: dict[str, Callable[[Host], object]],
+                rate: float | None = None) -> None:
         """Runs the events in turn under load, and prints a row for each."""
         client = Client(target, pause=0.01)
         client.longest_pause(time.monotonic())
-        load = Load(target)
+        load = Load(target, rate)
         pauses: dict[str, list[float]] = {title: [] for title in events}
         errors: dict[str, list[str]] = {title: [] for title in events}
         for _ in range(min(runs, self.options.patroni_runs) if self.patroni else runs):
@@ -83,7 +85,7 @@ class Cases:
                 time.sleep(1)
                 wait("pgBackRest", lambda: subprocess.run(["pgrep", "pgbackrest"], capture_output=True).returncode == 1)
                 # The event begins at any moment between two lease renewals.
-                time.sleep(random.uniform(0, 10 if self.patroni else 1))
+                time.sleep(random.uniform(0, self.patroni.loop_wait if self.patroni else 1))
                 client.errors, load.errors, self.since = [], [], time.monotonic()
                 event(primary)
                 pauses[title].append(client.longest_pause(self.since))
@@ -95,7 +97,7 @@ class Cases:
 
         for title, times in pauses.items():
             read_only = sum("read-only" in error for error in errors[title])
-            print(f"| {title} | {'Patroni' if self.patroni else 'Patroni.Raft'} | {len(times)} | "
+            print(f"| {title} | {self.patroni.title if self.patroni else 'Patroni.Raft'} | {len(times)} | "
                   f"{statistics.median(times):.2f} s | {max(times):.2f} s | {len(errors[title])} | {read_only} |")
 
     def repair(self, host: Host) -> None:
@@ -129,6 +131,31 @@ class Cases:
                 getattr(self, case)()
             elif case == planned[0]:
                 self.measure(self.pooled, self.options.runs, dict(changes[name] for name in planned))
+
+    def paced(self) -> None:
+        """Planned changes at a third of pgbench's maximum, without and with many logged-in clients."""
+        rate = throughput(self.pooled, WARM_UP_SECONDS) / 3
+        load = f"{rate:.0f} transactions a second"
+        self.measure(self.pooled, self.options.runs,
+                     {f"Switchover at {load}": self.switch_over, f"Stop at {load}": Host.stop}, rate)
+        crowd = Crowd(self.pooled, CROWD)
+        self.measure(self.pooled, self.options.other_runs, {
+            f"Switchover with {CROWD} clients": self.switch_over, f"Stop with {CROWD} clients": Host.stop}, rate)
+        print(f"Of the {CROWD} clients, {crowd.finish()} have lost their session")
+
+    def throughput(self) -> None:
+        """The two proxies alternate, so that a drift of the machine's speed affects both alike."""
+        plain = PlainProxy(self.proxy, Host(self.proxy.host.program, self.options.inside, 21), self.settle())
+        wait("PgBouncer", lambda: subprocess.run([f"{BIN_DIR}/pg_isready", "-qd", plain.client]).returncode == 0)
+        for title, options in (("pgbench", []), ("pgbench --select-only", ["--select-only"])):
+            rates: dict[str, list[float]] = {self.pooled: [], plain.client: []}
+            for target in (self.pooled, plain.client, plain.client, self.pooled) * self.options.tuning_rounds:
+                self.settle()
+                rates[target].append(throughput(target, self.options.seconds, *options))
+            generated, minimal = (statistics.mean(one) for one in rates.values())
+            print(f"{title}: {generated:.0f} transactions a second through the generated proxy, and {minimal:.0f} "
+                  f"through a minimal one: {generated / minimal:.2f}")
+        plain.stop()
 
     def loss(self) -> None:
         def lose(primary: Host) -> None:
@@ -210,7 +237,7 @@ def main() -> None:
     parser.add_argument("--patroni-runs", type=int, default=3)
     parser.add_argument("--idle-seconds", type=int, default=90)
     parser.add_argument("--scale", type=int, default=200, help="pgbench's scale for the tuning; 200 is 3 GB")
-    parser.add_argument("--seconds", type=int, default=30, help="the length of each pgbench run for the tuning")
+    parser.add_argument("--seconds", type=int, default=30, help="of each pgbench run for the tuning and the throughput")
     parser.add_argument("--tuning-rounds", type=int, default=1, help="each round has four pgbench runs")
     parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -227,6 +254,8 @@ def main() -> None:
     if options.patroni:
         cases.patroni = Patroni(cases.cluster, options.patroni)
         cases.proxy.adapt_to_patroni()
+        cases.run_all([case for case in options.cases if case in PATRONI_CASES])
+        cases.patroni.use_fastest_settings()
         cases.run_all([case for case in options.cases if case in PATRONI_CASES])
 
 

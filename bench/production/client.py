@@ -1,5 +1,6 @@
 """An application with one libpq session, which it opens again after an error."""
 import ctypes
+import resource
 import threading
 import time
 
@@ -43,3 +44,19 @@ class Client:
         wait("commits", lambda: len(self.commits) >= count + 40)
         times = [since, *(at for at in self.commits if at > since)]
         return max(later - earlier for earlier, later in zip(times, times[1:]))
+
+
+class Crowd:
+    """Clients that log in and then wait, as the connection pools of many application servers do."""
+
+    def __init__(self, connection_string: str, size: int) -> None:
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        self.connections = [ctypes.c_void_p(LIBPQ.PQconnectdb(connection_string.encode())) for _ in range(size)]
+
+    def finish(self) -> int:
+        """Lets each client commit, and returns how many fail."""
+        failures = sum(not Client.insert(connection) for connection in self.connections)
+        for connection in self.connections:
+            LIBPQ.PQfinish(connection)
+        return failures

@@ -16,9 +16,10 @@ def throughput(connection_string: str, seconds: int, *options: str) -> float:
 
 
 class Load:
-    """Clients without a rate limit. pgbench ends a client after an error, so each has a process that starts again."""
+    """pgbench ends a client after an error, so each has a process that starts again. All clients share the rate."""
 
-    def __init__(self, connection_string: str) -> None:
+    def __init__(self, connection_string: str, rate: float | None = None) -> None:
+        self.options = [] if rate is None else [f"--rate={rate / CLIENTS}"]
         self.errors: list[str] = []
         self.is_stopped = False
         self.threads = [threading.Thread(target=self.repeat, args=[connection_string], daemon=True)
@@ -28,7 +29,7 @@ class Load:
 
     def repeat(self, connection_string: str) -> None:
         while not self.is_stopped:
-            process = subprocess.Popen([PGBENCH, "-n", "-T86400", connection_string], text=True,
+            process = subprocess.Popen([PGBENCH, "-n", "-T86400", *self.options, connection_string], text=True,
                                        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
             while process.poll() is None and not self.is_stopped:
                 time.sleep(0.2)

@@ -35,6 +35,28 @@ class Proxy:
         self.start()
 
 
+class PlainProxy:
+    """The least configuration of HAProxy and PgBouncer that has the same TLS, and knows only the present primary."""
+
+    def __init__(self, model: Proxy, host: Host, primary: Host) -> None:
+        haproxy, pgbouncer, users = (host.disk / name for name in ("haproxy.cfg", "pgbouncer.ini", "users"))
+        haproxy.write_text("\n".join([
+            "defaults", "mode tcp", "timeout connect 2s", "timeout client 1h", "timeout server 1h",
+            "listen primary", "bind :5000", f"server primary {primary.address}:5432", ""]))
+        users.write_text('"app" "app"\n')
+        tls = re.findall(r"(?m)^\w+_tls_.*", (model.directory / "pgbouncer.ini").read_text())
+        pgbouncer.write_text("\n".join([
+            "[databases]", "* = host=127.0.0.1 port=5000", "[pgbouncer]", "listen_addr = *", "unix_socket_dir =",
+            "auth_type = scram-sha-256", f"auth_file = {users}", "pool_mode = transaction", *tls, ""]))
+        self.processes = [host.launch("haproxy", "-db", "-f", haproxy), host.launch("pgbouncer", pgbouncer)]
+        self.client = f"{model.client} hostaddr={host.address}"
+
+    def stop(self) -> None:
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+
 class Balancer:
     """Checks the nodes twice, 5 s apart, and uses all nodes when none is healthy, as AWS's load balancer does."""
 

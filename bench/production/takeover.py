@@ -2,6 +2,7 @@
 import json
 import re
 import ssl
+import time
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,8 @@ PARAMETERS = """
     SELECT json_object_agg(name, setting) FROM pg_file_settings
     WHERE applied AND name ~ '^(ssl|archive_|shared_|log_|max_wal_size|max_parallel|effective_|unix_socket)|work_mem'
 """
+# The lowest values that Patroni accepts.
+FASTEST = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 
 
 def configuration(host: Host, hosts: list[Host]) -> dict[str, Any]:
@@ -41,6 +44,7 @@ def configuration(host: Host, hosts: list[Host]) -> dict[str, Any]:
 class Patroni:
     def __init__(self, cluster: Cluster, program: str) -> None:
         self.cluster, self.program = cluster, program
+        self.title, self.loop_wait = "Patroni", 10
         primary = cluster.healthy()
         for host in cluster.hosts:
             (host.disk / "patroni.yml").write_text(json.dumps(configuration(host, cluster.hosts)))
@@ -56,6 +60,14 @@ class Patroni:
         for host in cluster.hosts:
             if host is not primary:
                 host.start()
+
+    def use_fastest_settings(self) -> None:
+        primary = self.cluster.healthy()
+        run(*primary.prefix, f"{self.program}ctl", "-c", primary.disk / "patroni.yml", "edit-config",
+            "--force", "--quiet", *(f"--set={key}={value}" for key, value in FASTEST.items()))
+        # Each member reads the change in its next loop.
+        time.sleep(2 * self.loop_wait)
+        self.title, self.loop_wait = "Patroni, fastest", FASTEST["loop_wait"]
 
     def start_etcd(self, host: Host) -> None:
         peer, client = f"http://{host.address}:2380", f"http://{host.address}:2379"
