@@ -97,16 +97,30 @@ rebuilds_from_the_repository() {
   follow restore.md 'The whole site is lost. What must I have kept, and how do I rebuild?' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
 }
 
+# walk_the_manual SERIES TITLE [OPTION]: runs the chosen walks of a series of cases.
 walk_the_manual() {
   local name walk=(python3 -B "$root/tests/package/manual/walk.py")
   for name in $("${walk[@]}" --list); do
-    is_chosen "page/$name" || continue
-    held "the walk $name works on the production cluster" as_client "${walk[@]}" "$dir" "$name"
+    is_chosen "$1/$name" || continue
+    held "the walk $name works $2" as_client "${walk[@]}" "$dir" "$name" "${@:3}"
   done
-  for name in $("${walk[@]}" --list); do
-    is_chosen "proxied/$name" || continue
-    held "the walk $name works with two proxies and their clients" as_client "${walk[@]}" "$dir" "$name" --proxies
-  done
+}
+
+boot_with_next_version() {
+  local name programs major=$((postgres == 15 ? 17 : 18))
+  programs=$("$root/packaging/test-postgres" "$major" "$dir/newer") || return
+  rm -rf "$dir/backups"
+  boot_production_hosts --bind-ro="$dir/newer" || return
+  for name in "${hosts[@]}"; do on "$name" "sudo ln -s $dir/newer/usr/bin/pgbackrest /usr/local/bin/" || return; done
+  follow production.md 'Create the cluster' && connects || return
+  for name in "${hosts[@]}"; do on "$name" "sudo ln -s ${programs%/bin} /usr/lib/postgresql/$major" || return; done
+}
+
+# These walks end with a major upgrade, so they have a cluster of their own.
+test_proxied() {
+  stage 'a production cluster has the next major version installed' boot_with_next_version &&
+    walk_the_manual proxied 'with two proxies and their clients' --proxies
+  stop_production_hosts
 }
 
 test_production() {
@@ -120,7 +134,7 @@ test_production() {
     held 'doctor has no warning' doctor_has_no_warning
     held 'the REST API answers on localhost' on node2 'curl -sf http://localhost:8008/health'
     held 'a client connects to the virtual IP with verify-full' connects
-    walk_the_manual
+    walk_the_manual page 'on the production cluster'
     held 'doctor warns about a disabled unit' doctor_sees_a_disabled_unit
     held 'the client finds its rows after the loss of the primary' survives_the_primary
     held 'a dropped table is restored' restores_a_table

@@ -3,6 +3,9 @@ from cluster import HOSTS, until
 
 FILE = '/etc/patroni-raft/main.yml'
 UNIT = 'patroni-raft@main'
+# needrestart evaluates its configuration as Perl, and skips the units that match a key with the value 0.
+IS_EXCLUDED = ('do "/etc/needrestart/conf.d/patroni-raft.conf"; %rc = %{$nrconf{override_rc}}; '
+               'exit !grep { $ARGV[0] =~ $_ && !$rc{$_} } keys %rc')
 
 
 def edit(walk, options):
@@ -217,6 +220,17 @@ def upgrades(walk):
     walk.section('PostgreSQL minor upgrade', replace={'15.19': version})
 
 
+def major_upgrade(walk):
+    """The hosts have the next version, and a pgBackRest for it."""
+    heading, version = 'PostgreSQL major upgrade', walk.do('ls /usr/lib/postgresql | sort -n | tail -n 1')
+    for block in (0, 1):
+        walk.section(heading, block, replace={'--to 17': f'--to {version}'})
+    walk.until("patroni-raft backup list -f json | tr -d ' \\n' | grep '\"is_current\":true'")
+    walk.section(heading, 3)
+    await_setting(walk, 'server_version_num', f'{version}....')
+    walk.call(lambda running: running.require_version(version))
+
+
 def wal_archive(walk):
     walk.section('Check the archive')
     walk.do('chmod 0 /mnt/backups/archive')
@@ -343,6 +357,8 @@ def proxy(walk):
     walk.until("psql -c \"SELECT patroni_raft.pooler_login('')\"", host='node2', user='postgres')
     walk.do('systemctl start patroni-raft-proxy-update && ls /etc/haproxy/patroni-raft/main.lua', host='node3')
     walk.do('! systemctl is-active patroni-raft-pgbouncer', host='node3')
+    for unit in ('patroni-raft-haproxy', 'patroni-raft-pgbouncer', UNIT):
+        walk.do(f"systemctl cat {unit} >/dev/null && perl -e '{IS_EXCLUDED}' {unit}.service", host='node3')
     walk.section('Restart after a package update', host='node3')
 
     share_stock_units(walk)
@@ -364,6 +380,6 @@ PAGES = {
     secrets: 'security.md', sites: 'topologies.md', slots: 'settings.md', synchronous: 'failover.md',
     backup: 'backup.md', failover: 'failover.md', upgrades: 'upgrades.md', topologies: 'topologies.md',
     connecting: 'connecting.md', restore_table: 'restore.md', point_in_time_recovery: 'restore.md',
-    tuning: 'settings.md', wal_archive: 'backup.md',
+    tuning: 'settings.md', wal_archive: 'backup.md', major_upgrade: 'upgrades.md',
 }
 WALKS = {steps.__name__.replace('_', '-'): steps for steps in PAGES}

@@ -10,6 +10,7 @@ from cluster import output_of, until
 HOSTS = ('node2', 'node3')
 POOLER_PORT = 6432
 TTL_SECONDS, MARGIN_SECONDS = 9, 5
+ENVIRONMENT = {**os.environ, 'PGPASSWORD': 'choose-a-password'}
 
 
 class Session:
@@ -23,7 +24,7 @@ class Session:
         if self.process is None or self.process.poll() is not None:
             self.process = subprocess.Popen(
                 self.arguments, text=True, bufsize=1, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                stderr=subprocess.STDOUT, env={**os.environ, 'PGPASSWORD': 'choose-a-password'})
+                stderr=subprocess.STDOUT, env=ENVIRONMENT)
         row = uuid.uuid4().hex
         print(f"INSERT INTO visits VALUES ('{row}') RETURNING id;\n\\echo end", file=self.process.stdin, flush=True)
         lines = []
@@ -33,6 +34,9 @@ class Session:
             self.process.wait()
         assert lines == [row], ' '.join(lines)
         self.acknowledged.add(row)
+
+    def announced_version(self):
+        return output_of([*self.arguments, '-c', '\\echo :SERVER_VERSION_NAME'], env=ENVIRONMENT)
 
     def write_until(self, ended):
         """Writes until the event is set and a further row is acknowledged. Notes the errors and the longest pause."""

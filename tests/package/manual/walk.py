@@ -55,6 +55,12 @@ class Walk(Outline):
         super().__init__(page)
         self.cluster, self.writer, self.proxies = cluster, Writer(cluster), None
 
+    def require_version(self, major):
+        """PgBouncer, if there is one, must announce the version to new clients."""
+        for session in self.proxies.sessions if self.proxies else ():
+            announced = session.announced_version()
+            assert announced.startswith(f'{major}.'), announced
+
     def await_proxies(self):
         """Waits until the proxies, if there are any, have updated themselves."""
         if self.proxies:

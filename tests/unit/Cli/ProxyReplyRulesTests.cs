@@ -31,6 +31,20 @@ public sealed class ProxyReplyRulesTests
         Assert.All(damaged, static cluster => Assert.Throws<CliException>(() => ProxyReplyRules.Require(cluster, new(), isUnattended: false)));
     }
 
+    /// <summary>Only PostgreSQL 18 reports search_path to its clients.</summary>
+    [Theory]
+    [InlineData("1.21", 18, true)]
+    [InlineData("1.21", 17, false)]
+    [InlineData("1.18", 18, false)]
+    public void PgBouncer_tracks_the_search_path_where_the_versions_allow_it(string pooler, int major, bool isTracked)
+    {
+        var plan = new ProxyPlan { Address = "p", PoolerPort = 6432, PoolerVersion = Version.Parse(pooler) };
+        ProxyReply cluster = Cluster with { Server = new(major, 100, 1, [], "", true) };
+        string settings = new PgBouncerFiles("main", "/absent", plan, cluster).Render()[^1].Text;
+        Assert.Equal(isTracked, settings.Contains("search_path"));
+        Assert.DoesNotContain("server_reset_query_always", settings);
+    }
+
     [Fact]
     public void Only_the_operator_turns_off_TLS()
     {
