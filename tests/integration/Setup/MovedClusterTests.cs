@@ -23,7 +23,7 @@ public sealed class MovedClusterTests
     private static async Task MoveAsync(SetupCluster cluster, SetupNode primary, SetupNode[] replicas)
     {
         SetupNode[] nodes = [primary, .. replicas];
-        string authority = (await cluster.MustAsync("tls", "show", "-c", primary.File)).Output;
+        string authority = (await TlsClients.SaveRootsAsync(cluster, primary)).Output;
         string[] backups = BackupSteps.FullBackups(Path.Combine(cluster.Root, "repository"));
         await cluster.MustAsync("stop-cluster", "-c", primary.File, "--force");
         foreach (SetupNode node in nodes) await node.StopAsync();

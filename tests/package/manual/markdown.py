@@ -26,6 +26,12 @@ def transcript(text):
     return [(line, output.splitlines()) for line, output in zip(parts[::2], parts[1::2], strict=True)]
 
 
+def captured(path, beginning):
+    """The lines of the captured output that a file shows in a text block with this beginning."""
+    (block,) = re.findall(f'^```text\n({re.escape(beginning)}.*?)^```$', path.read_text(), re.MULTILINE | re.DOTALL)
+    return block.splitlines()
+
+
 def mentions(page, command):
     """Whether the text of a page gives this command."""
     return f'`{command}`' in ' '.join((DOCS / page).read_text().split())

@@ -1,5 +1,6 @@
 """The walks through the pages. A walk begins with node1 as the primary, and undoes settings that others depend on."""
 from cluster import HOSTS, until
+from markdown import DOCS, captured
 
 FILE = '/etc/patroni-raft/main.yml'
 UNIT = 'patroni-raft@main'
@@ -67,7 +68,7 @@ def reboots(walk):
     heading = 'Install security updates and reboot all machines'
     walk.lead_on('node3')
     for block in (0, 1, 2):
-        walk.section(heading, block)
+        walk.section(heading, block, replace={'--candidate node2': '--candidate node2 --force'})
     walk.section(heading, 3, host='node3', replace={'sudo apt': 'true'})
     walk.section(heading, 4, host='node3', replace={'reboot': f'restart {UNIT}'})
     walk.until("patroni-raft list -f tsv | grep 'node3.*streaming'")
@@ -81,9 +82,14 @@ def kill_primary(walk):
 
 
 def troubleshooting(walk):
+    table, story = captured(DOCS / 'troubleshooting.md', '+ Cluster'), captured(DOCS / 'failover.md', 'Now: ')
+    assert (table, story) == tuple(captured(DOCS.parent / 'README.md', start) for start in ('+ Cluster', 'Now: '))
+    walk.until('patroni-raft list', shown=table)
     walk.section('There is no primary. What do I type first?')
     walk.section('Re-clone a replica')
     kill_primary(walk)
+    # The indented lines depend on the standbys' positions.
+    walk.until('patroni-raft explain', host='node2', shown=[line for line in story if not line.startswith(' ')])
     walk.section('After a failover', host='node2')
     walk.do(f'systemctl start {UNIT}')
 

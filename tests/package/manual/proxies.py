@@ -72,11 +72,10 @@ class Proxies:
     def await_updates(self):
         """Waits for a run of each timer that has begun after this call."""
         show = 'systemctl show -P {} patroni-raft-proxy-update'
-        for host in HOSTS:
-            before = self.cluster.run(show.format('InvocationID'), host=host).strip()
-            until(lambda host=host, before=before: self.cluster.run(
-                f'''[ "$({show.format('InvocationID')})" != "{before}" ]
-                    [ "$({show.format('ActiveState')})" = inactive ]''', host=host))
+        earlier = {host: self.cluster.run(show.format('InvocationID'), host=host).strip() for host in HOSTS}
+        for host, run in earlier.items():
+            self.cluster.run(f'until [ "$({show.format("InvocationID")})" != "{run}" ] && '
+                             f'[ "$({show.format("ActiveState")})" = inactive ]; do sleep 1; done', host=host)
 
     def while_writing(self, event):
         ended = threading.Event()
