@@ -79,6 +79,8 @@ public sealed record NodeSnapshot
     public required RaftView Raft { get; init; }
     /// <summary>Whether the group removed this node: what it knows of the cluster is the past, and no reader is to be sent to it.</summary>
     public bool IsRemoved { get; init; }
+    /// <summary>Whether the agent has just started, and still applies old entries of the Raft log.</summary>
+    public bool IsReplaying { get; init; }
     /// <summary>Whether a replica neither streams nor knows the leader's position, and so fails every explicit lag limit.</summary>
     public bool IsLagUnknown { get; init; }
     /// <summary>The standby's upstream by name, when known.</summary>

@@ -120,6 +120,8 @@ internal sealed partial class WitnessDriver : IDriver
     {
         Self = voter.Self,
         Scope = voter.Configuration.Current.Scope,
+        // Read before the state, which is then at least as new.
+        IsReplaying = !voter.Cluster.Current.IsCurrent,
         State = voter.Cluster.Current.State,
         LeaseAtMs = voter.Cluster.Current.Clock.LeaseAtMs,
         Report = new()

@@ -46,12 +46,16 @@ internal static class ConfigEndpoints
 
     public static Task Schema(HttpContext context, ApiContext api) => Reply.Json(context, 200, SchemaBytes);
 
-    public static Task Get(HttpContext context, ApiContext api)
+    public static async Task Get(HttpContext context, ApiContext api)
     {
-        StatusView view = api.View;
-        if (view.State.SystemIdentifier == 0) return Reply.Text(context, 502, NotInitialized);
+        StatusView view = await api.CurrentViewAsync();
+        if (view.State.SystemIdentifier == 0)
+        {
+            await Reply.Text(context, 502, NotInitialized);
+            return;
+        }
         SetVersion(context, view.State.Config.Version);
-        return Reply.Json(context, 200, view.Config);
+        await Reply.Json(context, 200, view.Config);
     }
 
     /// <summary>

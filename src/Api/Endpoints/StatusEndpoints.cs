@@ -12,17 +12,17 @@ internal static class StatusEndpoints
 
     public static async Task Cluster(HttpContext context, ApiContext api)
     {
-        StatusView view = api.View;
+        StatusView view = await api.CurrentViewAsync();
         bool withRequester = view.State.Operation?.By is not null && await api.Access.IsProvenAsync(context);
         await Reply.Json(context, 200, withRequester ? ClusterDocument.ToBytes(ClusterDocument.Build(view.Snapshot, withRequester)) : view.Cluster);
     }
 
     public static Task History(HttpContext context, ApiContext api) => Reply.Json(context, 200, api.View.History);
 
-    public static Task State(HttpContext context, ApiContext api)
+    public static async Task State(HttpContext context, ApiContext api)
     {
-        StatusView view = api.View;
-        return Reply.Json(context, StateDocument.Build(view.State, view.Snapshot.Site));
+        StatusView view = await api.CurrentViewAsync();
+        await Reply.Json(context, StateDocument.Build(view.State, view.Snapshot.Site));
     }
 
     public static Task Metrics(HttpContext context, ApiContext api)

@@ -15,6 +15,7 @@ namespace Patroni.Raft.Api.Hosting;
 /// <summary>What all endpoints share: the node, the options and the view of the newest snapshot.</summary>
 internal sealed class ApiContext(INode node, ApiOptions options)
 {
+    private static readonly TimeSpan ReplayLimit = TimeSpan.FromSeconds(3);
     private volatile ApiOptions options = options;
     private StatusView view = new(node.Snapshot);
     private ClusterState newest = ClusterState.Empty;
@@ -73,6 +74,21 @@ internal sealed class ApiContext(INode node, ApiOptions options)
             current = seen.AppliedIndex > snapshot.State.AppliedIndex ? new(snapshot with { State = seen }, snapshot) : new(snapshot);
             Volatile.Write(ref view, current);
             return current;
+        }
+    }
+
+    /// <summary>
+    /// The same, but an agent that has found its group gets a moment to finish its replay. Until then, its state is one
+    /// of the cluster's past, with an old leader and old settings.
+    /// </summary>
+    public async ValueTask<StatusView> CurrentViewAsync()
+    {
+        for (Task? limit = null; ;)
+        {
+            StatusView current = View;
+            if (!current.Snapshot.IsReplaying || IsolatedView.Applies(current.Snapshot) || limit is { IsCompleted: true }) return current;
+            limit ??= Task.Delay(ReplayLimit, Stopping);
+            await Task.WhenAny(node.NextSnapshotAsync(), limit);
         }
     }
 

@@ -39,6 +39,15 @@ internal sealed class InMemoryNode : INode
 
     public bool HasQuorum { get; set; } = true;
 
+    /// <summary>The snapshot that follows as soon as a request waits for one, or null.</summary>
+    public NodeSnapshot? NextSnapshot { get; set; }
+
+    public Task NextSnapshotAsync()
+    {
+        if (NextSnapshot is { } next) snapshot = next;
+        return Task.Delay(100);
+    }
+
     /// <summary>Whether the HA loop turns, so that snapshots follow the state.</summary>
     public bool Turns { get; set; } = true;
 
