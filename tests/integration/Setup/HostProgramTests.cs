@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
+using Patroni.Raft.IntegrationTests.Api;
 using Patroni.Raft.IntegrationTests.Backups;
-using Patroni.Raft.IntegrationTests.Sandbox;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
@@ -15,7 +15,8 @@ public sealed class HostProgramTests
         await cluster.MustAsync(["join", SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options])), .. b.Options]);
         await cluster.SetAsync(a, "ttl=30");
         await a.SqlAsync("CREATE DATABASE app");
-        string[] recipe = ManualBlocks.Of("settings.md", "sh").Single(static block => block.Contains("pg_cron")).Replace("\\\n", "").Split('\n');
+        string[] recipe = Repository.Read("docs/settings.md").Split("### pg_cron and pgaudit")[1].Split("```")[1]
+            .Replace("\\\n", "").Split('\n', StringSplitOptions.TrimEntries);
         foreach (string line in recipe.Where(static line => line.StartsWith("patroni-raft ", StringComparison.Ordinal)))
             await cluster.MustAsync([.. line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..], "-c", a.File]);
 
