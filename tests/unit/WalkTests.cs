@@ -4,7 +4,8 @@ using Xunit;
 namespace Patroni.Raft.UnitTests;
 
 /// <summary>
-/// The walks in docs/contributing/architecture.md lead somebody who is new through the code: every file that they name is there, and the members that they name are
+/// The walks in docs/contributing/architecture.md lead somebody who is new through the code:
+/// every file that they name is there, and the members that they name are
 /// declared in it.
 /// </summary>
 public sealed partial class WalkTests

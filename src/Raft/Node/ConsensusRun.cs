@@ -23,7 +23,8 @@ internal sealed record ConsensusSetup(
     public TimeSpan ConnectTimeout => Options.ElectionTimeoutLower * 0.9;
 
     /// <summary>
-    /// At most the lower election timeout, or a hung member keeps the others from electing (finding 6 of docs/contributing/raft-log.md). A vote takes two fsyncs.
+    /// At most the lower election timeout, or a hung member keeps the others from electing
+    /// (finding 6 of docs/contributing/raft-log.md). A vote takes two fsyncs.
     /// </summary>
     public TimeSpan RequestTimeout => IsSlow ? (2 * Plan.FsyncAllowance) + (0.2 * Options.ElectionTimeoutLower) : ConnectTimeout;
 

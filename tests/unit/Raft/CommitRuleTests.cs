@@ -7,7 +7,10 @@ using Xunit;
 
 namespace Patroni.Raft.UnitTests.Raft;
 
-/// <summary>Which followers the library may count for a round, given how it computes what is committed. Finding numbers as in docs/contributing/raft-log.md.</summary>
+/// <summary>
+/// Which followers the library may count for a round, given how it computes what is committed. Finding numbers as in
+/// docs/contributing/raft-log.md.
+/// </summary>
 public sealed class CommitRuleTests : LogTestBase
 {
     /// <summary>
