@@ -294,7 +294,7 @@ def point_in_time_recovery(walk):
     walk.section('Restore to a point in time', 0, user='postgres', replace={'2026-12-23 21:10:00+00': target})
     walk.section('Restore to a point in time', 1, user='postgres')
     previous = walk.do('echo /var/lib/postgresql/*/main-ha.before-restore-*')
-    programs = walk.do('echo /usr/lib/postgresql/*/bin')
+    programs = walk.do('echo /usr/lib/postgresql/$(cat /var/lib/postgresql/*/main-ha/PG_VERSION)/bin')
     walk.section('Restore to a point in time', 2, user='postgres', replace={
         '/usr/lib/postgresql/15/bin': programs,
         '/var/lib/postgresql/15/main-ha.before-restore-20261223213412': previous})
