@@ -33,6 +33,7 @@ public sealed class SilentTopologyTests
             await prometheus.IsSilentAsync(AnyAlert);
 
             await MustAsync(cluster, "switchover", "--force");
+            await HasQuorumStandbyAsync(cluster);
             await MustAsync(cluster, "restart", "--rolling", "--drain", "0", "--force");
             await MustAsync(cluster, "pause", "--wait");
             await prometheus.IsSilentAsync(AnyAlert);
@@ -73,6 +74,7 @@ public sealed class SilentTopologyTests
         Merge(cluster.Document["bootstrap"]!["dcs"]!, $$$"""
             {
               "synchronous_mode": "quorum", "synchronous_cross_site": "prefer_remote", "failsafe_mode": true,
+              "preferred_site": "east", "preferred_site_delay": 3600,
               "postgresql": {
                 "parameters": {
                   "fsync": "off", "archive_mode": "on", "archive_command": "cp %p {{{archive}}}/%f.new && mv {{{archive}}}/%f.new {{{archive}}}/%f"
@@ -157,6 +159,15 @@ public sealed class SilentTopologyTests
     private static Task ReplicatesAsync(TestCluster cluster) => Wait.UntilAsync("every replica to replicate", async () =>
         (await cluster.Nodes[0].GetAsync("/cluster")).Json?["members"] is JsonArray members
         && members.Count(static member => (string?)member!["state"] is "streaming" or "in archive recovery") == cluster.DataNodes.Count - 1);
+
+    /// <summary>A rolling restart is refused while the former primary starts.</summary>
+    private static async Task HasQuorumStandbyAsync(TestCluster cluster)
+    {
+        TestNode primary = await cluster.PrimaryAsync();
+        await Wait.UntilAsync("the former primary to stream", async () =>
+            (await primary.GetAsync("/cluster")).Json?["members"] is JsonArray members
+            && members.Any(static member => $"{member!["role"]} {member["state"]}" == "quorum_standby streaming"));
+    }
 
     private static Task RehearsesAsync(PrometheusServer prometheus, int members) =>
         prometheus.HasAsync($$"""count(ALERTS{alertname="PatroniRaftMemberProblem",code="{{Marker}}"}) == {{members}}""");
