@@ -4,6 +4,7 @@
 Needs root, PostgreSQL, pgBackRest, HAProxy, PgBouncer, iproute2, curl and the native binary. Patroni needs etcd.
 """
 import argparse
+import functools
 import os
 import random
 import re
@@ -15,13 +16,14 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from bare import BareCluster
 from client import Client, Crowd
 from hosts import BIN_DIR, Cluster, Host, run, run_in_namespaces, wait
 from pgbench import PGBENCH, Load, throughput
 from proxies import ENDPOINT, Balancer, PlainProxy, Proxy
 from takeover import Patroni
 
-CASES = ["memory", "switchover", "stop", "slowness", "balancer", "loss", "tuning", "paced", "throughput"]
+CASES = ["memory", "switchover", "stop", "slowness", "balancer", "loss", "tuning", "paced", "throughput", "bare"]
 PATRONI_CASES = ["switchover", "stop", "loss"]
 BACKLOG_SEGMENTS = 20
 WARM_UP_SECONDS = 10
@@ -44,6 +46,7 @@ class Cases:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
         self.patroni: Patroni | None = None
+        self.script: BareCluster | None = None
         self.archive_delay = install_slow_archive()
         self.cluster = Cluster(options.program, options.inside, f"--endpoint={ENDPOINT}")
         self.proxy = Proxy(self.cluster, Host(self.cluster.hosts[0].program, options.inside, 20), "--pgbouncer")
@@ -58,6 +61,8 @@ class Cases:
 
     def settle(self) -> Host:
         """Waits until the standbys and the archive have caught up, and returns the primary."""
+        if self.script:
+            return self.script.settle()
         primary = self.cluster.healthy()
 
         def has_caught_up() -> bool:
@@ -97,7 +102,8 @@ class Cases:
 
         for title, times in pauses.items():
             read_only = sum("read-only" in error for error in errors[title])
-            print(f"| {title} | {self.patroni.title if self.patroni else 'Patroni.Raft'} | {len(times)} | "
+            system = "Script" if self.script else self.patroni.title if self.patroni else "Patroni.Raft"
+            print(f"| {title} | {system} | {len(times)} | "
                   f"{statistics.median(times):.2f} s | {max(times):.2f} s | {len(errors[title])} | {read_only} |")
 
     def repair(self, host: Host) -> None:
@@ -132,9 +138,24 @@ class Cases:
             elif case == planned[0]:
                 self.measure(self.pooled, self.options.runs, dict(changes[name] for name in planned))
 
+    @functools.cached_property
+    def paced_rate(self) -> float:
+        return throughput(self.pooled, WARM_UP_SECONDS) / 3
+
+    @functools.cached_property
+    def plain_proxy(self) -> PlainProxy:
+        return PlainProxy(self.proxy, Host(self.proxy.host.program, self.options.inside, 21), self.settle())
+
+    def bare(self) -> None:
+        """Ends the agents, so this case must be the last."""
+        rate = self.paced_rate
+        self.script = BareCluster(self.cluster, self.plain_proxy)
+        self.measure(self.plain_proxy.client, self.options.runs,
+                     {f"Switchover at {rate:.0f} transactions a second": self.script.switch_over}, rate)
+
     def paced(self) -> None:
         """Planned changes at a third of pgbench's maximum, without and with many logged-in clients."""
-        rate = throughput(self.pooled, WARM_UP_SECONDS) / 3
+        rate = self.paced_rate
         load = f"{rate:.0f} transactions a second"
         self.measure(self.pooled, self.options.runs,
                      {f"Switchover at {load}": self.switch_over, f"Stop at {load}": Host.stop}, rate)
@@ -145,8 +166,7 @@ class Cases:
 
     def throughput(self) -> None:
         """The two proxies alternate, so that a drift of the machine's speed affects both alike."""
-        plain = PlainProxy(self.proxy, Host(self.proxy.host.program, self.options.inside, 21), self.settle())
-        wait("PgBouncer", lambda: subprocess.run([f"{BIN_DIR}/pg_isready", "-qd", plain.client]).returncode == 0)
+        plain = self.plain_proxy
         for title, options in (("pgbench", []), ("pgbench --select-only", ["--select-only"])):
             rates: dict[str, list[float]] = {self.pooled: [], plain.client: []}
             for target in (self.pooled, plain.client, plain.client, self.pooled) * self.options.tuning_rounds:
@@ -155,7 +175,6 @@ class Cases:
             generated, minimal = (statistics.mean(one) for one in rates.values())
             print(f"{title}: {generated:.0f} transactions a second through the generated proxy, and {minimal:.0f} "
                   f"through a minimal one: {generated / minimal:.2f}")
-        plain.stop()
 
     def loss(self) -> None:
         def lose(primary: Host) -> None:
@@ -243,6 +262,8 @@ def main() -> None:
     options = parser.parse_args()
     if options.patroni and "tuning" in options.cases:
         parser.error("the tuning changes the data: run it without --patroni")
+    if "bare" in options.cases and (options.patroni or options.cases[-1] != "bare"):
+        parser.error("the case bare ends the agents: run it last, and without --patroni")
     if options.inside is None:
         os.environ["PYTHONUNBUFFERED"] = "1"
         run_in_namespaces()

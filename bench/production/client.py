@@ -8,8 +8,8 @@ from hosts import wait
 
 LIBPQ = ctypes.CDLL("libpq.so.5")
 LIBPQ.PQconnectdb.restype = LIBPQ.PQexec.restype = ctypes.c_void_p
-LIBPQ.PQerrorMessage.restype = ctypes.c_char_p
-COMMAND_OK = 1
+LIBPQ.PQerrorMessage.restype = LIBPQ.PQgetvalue.restype = ctypes.c_char_p
+COMMAND_OK, TUPLES_OK = 1, 2
 PAUSE_SECONDS = 0.05
 
 
@@ -44,6 +44,23 @@ class Client:
         wait("commits", lambda: len(self.commits) >= count + 40)
         times = [since, *(at for at in self.commits if at > since)]
         return max(later - earlier for earlier, later in zip(times, times[1:]))
+
+
+class Session:
+    """A login that stays open, so that a statement costs no process and no handshake."""
+
+    def __init__(self, connection_string: str) -> None:
+        self.connection = ctypes.c_void_p(LIBPQ.PQconnectdb(connection_string.encode()))
+
+    def run(self, statement: str) -> str:
+        """Returns the first value of the result."""
+        result = ctypes.c_void_p(LIBPQ.PQexec(self.connection, statement.encode()))
+        status = LIBPQ.PQresultStatus(result)
+        value = LIBPQ.PQgetvalue(result, 0, 0).decode() if status == TUPLES_OK else ""
+        LIBPQ.PQclear(result)
+        if status not in (COMMAND_OK, TUPLES_OK):
+            raise RuntimeError(f"{statement}: {LIBPQ.PQerrorMessage(self.connection).decode()}")
+        return value
 
 
 class Crowd:

@@ -107,6 +107,10 @@ class Host:
     def command(self, *arguments: object) -> str:
         return run(*self.prefix, self.program, *arguments, "-c", self.file)
 
+    def passwords(self) -> dict[str, str]:
+        found = re.findall(r"password: '?([^'\n]+)'?\n +username: (\w+)", self.file.read_text())
+        return {user: password for password, user in found}
+
     def postmaster(self) -> int:
         return int((self.data / "postmaster.pid").read_text().splitlines()[0])
 

@@ -3,7 +3,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from hosts import SUBNET, Cluster, Host, run, wait
+from hosts import BIN_DIR, SUBNET, Cluster, Host, run, wait
 
 ENDPOINT = "db.example.com"
 
@@ -39,22 +39,25 @@ class PlainProxy:
     """The least configuration of HAProxy and PgBouncer that has the same TLS, and knows only the present primary."""
 
     def __init__(self, model: Proxy, host: Host, primary: Host) -> None:
-        haproxy, pgbouncer, users = (host.disk / name for name in ("haproxy.cfg", "pgbouncer.ini", "users"))
+        self.host, self.file = host, host.disk / "pgbouncer.ini"
+        self.tls = re.findall(r"(?m)^\w+_tls_.*", (model.directory / "pgbouncer.ini").read_text())
+        self.client = f"{model.client} hostaddr={host.address}"
+        haproxy = host.disk / "haproxy.cfg"
         haproxy.write_text("\n".join([
             "defaults", "mode tcp", "timeout connect 2s", "timeout client 1h", "timeout server 1h",
             "listen primary", "bind :5000", f"server primary {primary.address}:5432", ""]))
-        users.write_text('"app" "app"\n')
-        tls = re.findall(r"(?m)^\w+_tls_.*", (model.directory / "pgbouncer.ini").read_text())
-        pgbouncer.write_text("\n".join([
-            "[databases]", "* = host=127.0.0.1 port=5000", "[pgbouncer]", "listen_addr = *", "unix_socket_dir =",
-            "auth_type = scram-sha-256", f"auth_file = {users}", "pool_mode = transaction", *tls, ""]))
-        self.processes = [host.launch("haproxy", "-db", "-f", haproxy), host.launch("pgbouncer", pgbouncer)]
-        self.client = f"{model.client} hostaddr={host.address}"
+        (host.disk / "users").write_text('"app" "app"\n')
+        self.point_at("127.0.0.1", 5000)
+        host.launch("haproxy", "-db", "-f", haproxy)
+        host.launch("pgbouncer", self.file)
+        wait("PgBouncer", lambda: subprocess.run([f"{BIN_DIR}/pg_isready", "-qd", self.client]).returncode == 0)
 
-    def stop(self) -> None:
-        for process in self.processes:
-            process.kill()
-            process.wait()
+    def point_at(self, address: str, port: int) -> None:
+        """PgBouncer reads the file at its start, and after RELOAD."""
+        self.file.write_text("\n".join([
+            "[databases]", f"postgres = host={address} port={port}", "[pgbouncer]", "listen_addr = *",
+            "unix_socket_dir =", "auth_type = scram-sha-256", f"auth_file = {self.host.disk}/users",
+            "admin_users = app", "pool_mode = transaction", *self.tls, ""]))
 
 
 class Balancer:

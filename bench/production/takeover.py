@@ -1,6 +1,5 @@
 """Hands a cluster over to Patroni and etcd, with the same data, certificates, parameters and archive."""
 import json
-import re
 import ssl
 import time
 from pathlib import Path
@@ -18,8 +17,7 @@ FASTEST = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 
 def configuration(host: Host, hosts: list[Host]) -> dict[str, Any]:
     parameters = json.loads(host.sql(PARAMETERS))
-    passwords = {user: password for password, user in
-                 re.findall(r"password: '?([^'\n]+)'?\n +username: (\w+)", host.file.read_text())}
+    passwords = host.passwords()
     roots = str(Path("ca.crt").absolute())
     roles = {"superuser": "postgres", "replication": "replicator", "rewind": "rewind_user"}
     return {
