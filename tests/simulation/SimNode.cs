@@ -269,7 +269,7 @@ internal sealed class SimNode : SimHost
             Running = executor.Running?.Kind,
             CopiedLeader = executor.Running?.CopiedLeader,
             IsOutdated = fencing,
-            ExchangesData = executor.Running is RestartAction { TakesRestored: true },
+            ExchangesData = executor.Running?.ExchangesData == true,
             Preparation = checkpoints.Preparation,
             Interrupts = executor.Running is PromoteAction && Pg.PromoteAt != long.MaxValue,
         },

@@ -105,7 +105,7 @@ public sealed partial class ActionExecutor(
     /// </summary>
     public bool Interrupts => interrupts;
 
-    /// <summary>Whether the latest action exchanges the data directory for a restored copy.</summary>
+    /// <inheritdoc cref="ActionObservation.ExchangesData"/>
     public bool ExchangesData => exchangesData;
 
     /// <summary>
@@ -136,7 +136,7 @@ public sealed partial class ActionExecutor(
         string name = LogText.Of(action.Kind);
         LogBegin(name);
         interrupts = false;
-        exchangesData = action is RestartAction { TakesRestored: true };
+        exchangesData = action.ExchangesData;
         try
         {
             if (action is StopAction) await MarkReplacedDirectoryAsync(cancellation);

@@ -20,6 +20,10 @@ public abstract record NodeAction
     public virtual bool MayMakeWritable => false;
     /// <summary>The leader whose data it copies; null when it copies none, or a replica's.</summary>
     public virtual NodeName? CopiedLeader => null;
+
+    /// <summary>Whether it replaces or removes the files of the data directory.</summary>
+    public bool ExchangesData =>
+        this is RestartAction { TakesRestored: true } or CloneAction or RestoreAction or RewindAction or RemoveDataAction;
 }
 
 /// <summary>Create a database cluster in the empty directory, with users, and stop it again.</summary>

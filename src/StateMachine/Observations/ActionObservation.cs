@@ -9,7 +9,7 @@ public sealed record ActionObservation
     public ActionKind? Running { get; init; }
     /// <summary>Whether the running stop or restart turns clients away already; for a promotion, whether PostgreSQL has the order.</summary>
     public bool Interrupts { get; init; }
-    /// <summary>Whether the latest action exchanges the data directory for a restored copy. It may have ended.</summary>
+    /// <summary>Whether the latest action replaces or removes the files of the data directory. It may have ended.</summary>
     public bool ExchangesData { get; init; }
     /// <summary>Whether the initialization under way has come to the first start of PostgreSQL, on a socket of its own.</summary>
     public bool StartsNewCluster { get; init; }

@@ -161,6 +161,21 @@ public sealed class RevertTests
     }
 
     [Fact]
+    public void Look_that_overlaps_the_replacement_of_the_files_proves_no_revert()
+    {
+        NodeObservation world = View(Led(), B, 3000).Observed;
+        NodeAction[] replacements =
+            [new CloneAction(A), new RestoreAction(), new RewindAction(A, Permits.Rewind), new RemoveDataAction(Permits.Remove)];
+        foreach (NodeAction action in replacements)
+        {
+            ActionObservation ended = new() { ExchangesData = action.ExchangesData };
+            Assert.Null(RevertRules.Missing(world with { Action = ended with { Running = action.Kind } }));
+            Assert.Null(RevertRules.Missing(world with { Action = ended with { IsOutdated = true } }));
+            Assert.Equal(At(5000), RevertRules.Missing(world with { Action = ended }));
+        }
+    }
+
+    [Fact]
     public void Reverted_standby_gets_a_new_incarnation_before_anything_else() =>
         Assert.IsType<RenewIncarnationAction>(Assert.IsType<RunAction>(EffectOf(View(Synchronous(), B, 3000))).Action);
 
