@@ -47,14 +47,8 @@ public sealed record PgWrapper(string Owner, string SocketDirectory, int Port, s
     {
         try
         {
-            string[] lines = DurableFile.TryRead(UserFile)?.TrimEnd('\n').Split('\n') ?? [], entries = [.. lines.Where(IsEntry)];
-            string own = $"{Entry(major)} {Mark}{Owner}";
-            // The wrapper takes the first entry, so the line would hide one that the operator adds later.
-            bool hasOperatorsEntry = entries.Any(static line => !line.Contains(Mark, StringComparison.Ordinal)) || HasSharedEntry();
-            string[] wanted = hasOperatorsEntry ? [.. lines.Where(line => !IsOwn(line))]
-                : entries.Any(IsOwn) || ((Port == DefaultPort || entries.Length == 0) && !ReachesAnotherServer())
-                    ? [.. lines.Where(static line => !IsEntry(line)), own]
-                : lines;
+            string[] lines = DurableFile.ReadOrNull(UserFile)?.TrimEnd('\n').Split('\n') ?? [];
+            string[] wanted = WantedLines(lines, major);
             if (wanted.Order().SequenceEqual(lines.Order())) return;
             DurableFile.Write(Libc.RealPath(UserFile) ?? UserFile, string.Join('\n', [.. wanted, ""]),
                 UnixFileMode.UserRead | UnixFileMode.UserWrite);
@@ -83,6 +77,16 @@ public sealed record PgWrapper(string Owner, string SocketDirectory, int Port, s
         Task<ToolResult> RunAsync(string file, string argument) => Tool.RunAsync(
             new() { File = file, Arguments = [argument], WorkingDirectory = "/", WholeEnvironment = [$"HOME={Home}", "PATH=/usr/bin:/bin"] },
             Limit, cancellation: cancellation);
+    }
+
+    private string[] WantedLines(string[] lines, int major)
+    {
+        string[] entries = [.. lines.Where(IsEntry)];
+        // The wrapper takes the first entry, so the line would hide one that the operator adds later.
+        if (entries.Any(static line => !line.Contains(Mark, StringComparison.Ordinal)) || HasSharedEntry())
+            return [.. lines.Where(line => !IsOwn(line))];
+        bool mayPoint = entries.Any(IsOwn) || ((Port == DefaultPort || entries.Length == 0) && !ReachesAnotherServer());
+        return mayPoint ? [.. lines.Where(static line => !IsEntry(line)), $"{Entry(major)} {Mark}{Owner}"] : lines;
     }
 
     private static bool IsEntry(string line) => !string.IsNullOrWhiteSpace(line.Split('#')[0]);

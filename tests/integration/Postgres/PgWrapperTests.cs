@@ -62,6 +62,16 @@ public sealed class PgWrapperTests : IDisposable
     }
 
     [Fact]
+    public void Unreadable_file_is_not_replaced()
+    {
+        File.WriteAllText(Wrapper.UserFile, "15 other *\n");
+        File.SetUnixFileMode(Wrapper.UserFile, UnixFileMode.None);
+        Wrapper.PointAt(17);
+        File.SetUnixFileMode(Wrapper.UserFile, UnixFileMode.UserRead);
+        Assert.Equal(["15 other *"], Entries);
+    }
+
+    [Fact]
     public void Unregistered_server_on_the_default_port_keeps_its_clients()
     {
         File.WriteAllText(Path.Combine(home, ".s.PGSQL.5432.lock"), "");
