@@ -121,8 +121,9 @@ public sealed class BackupMonitor(
         if (survey.Rivals.IsEmpty && survey.DescribeInherited(policy) is { } inherited
             && stored.Count(static backup => backup.IsFull) > RetentionRules.Configured(policy, stored, now))
             problems.Add(new(ProblemCodes.BackupInherited, $"no backup expires, because {inherited}"));
-        IReadOnlyList<RecoveryInterval> found =
-            await windows.ReadAsync(settings, survey, readsAllWal ? survey.Present : survey.Own.Take(1), cancellation);
+        IEnumerable<StoredBackup> sources =
+            readsAllWal ? DamageRules.Restorable(survey.Present, State.Backups?.Findings) : survey.Own.Take(1);
+        IReadOnlyList<RecoveryInterval> found = await windows.ReadAsync(settings, survey, sources, cancellation);
         lock (publishing)
         {
             IReadOnlyList<RecoveryInterval>? window = readsAllWal ? found : Extend(Status, survey, found);

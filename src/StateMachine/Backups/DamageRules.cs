@@ -67,6 +67,11 @@ public static class DamageRules
         return LastGood([.. present.Where(IsEarlier)], own.Where(IsEarlier), backups.Findings, canRestore);
     }
 
+    /// <summary>The backups that have failed no verification, and need no backup that has.</summary>
+    public static IEnumerable<StoredBackup> Restorable(IEnumerable<StoredBackup> backups, ImmutableArray<BackupFinding>? findings) =>
+        backups.Where(backup => backup.References.Append(backup.Label)
+            .All(label => findings?.Contains(new(label, BackupVerdict.Unrestorable)) != true));
+
     private static IEnumerable<StoredBackup> Failed(IEnumerable<StoredBackup> present, ImmutableArray<BackupFinding>? findings) =>
         present.Where(backup => findings?.Contains(new(backup.Label, BackupVerdict.Unrestorable)) == true);
 }

@@ -168,6 +168,18 @@ public sealed class ExpiryRulesTests
         Assert.False(DamageRules.LacksWal(backup, archive with { Id = "17-2" }));
     }
 
+    [Fact]
+    public void The_window_uses_no_backup_that_has_failed_its_last_verification()
+    {
+        Take("2F");
+        Record(BackupKind.Verify, BackupStatus.Unrestorable, "2F", BackupVerdict.Unrestorable);
+        stored.Add(stored[1] with { Label = "2F_3D", IsFull = false, References = ["2F"] });
+        Assert.Equal([stored[0]], DamageRules.Restorable(stored, Backups.Findings));
+
+        Record(BackupKind.Verify, BackupStatus.Succeeded, "2F", BackupVerdict.Complete);
+        Assert.Equal(stored, DamageRules.Restorable(stored, Backups.Findings));
+    }
+
     private ExpiryPlan Plan(ExpiryRequest request) => RetentionRules.Plan(cluster.State.Settings.Backup, stored,
         DamageRules.LastGood(stored, Enumerable.Reverse(stored), Backups.Findings), request, DateTimeOffset.UnixEpoch,
         DamageRules.LastGoodBeforeFailure(stored, Enumerable.Reverse(stored), cluster.State));
