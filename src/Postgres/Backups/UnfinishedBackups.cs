@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Backups;
 
@@ -25,9 +26,20 @@ public static partial class UnfinishedBackups
         {
             if ((await tool.ListBackupsAsync(cancellation, label)).Contains("backup.manifest")) continue;
             if (!isPrimary()) return;
-            // The command is internal to pgBackRest, but "expire" keeps a backup that could be resumed.
-            await tool.RunAsync(["--recurse", "repo-rm", $"backup/{repository.Stanza}/{label}"], cancellation);
+            string remains = $"backup/{repository.Stanza}/{label}";
+            // "expire" needs free space too, and keeps a backup that could be resumed. For a bucket, only an internal
+            // command remains. If a version lacks that command, the next backup still deletes the remains.
+            if (Path.IsPathRooted(repository.Location)) await DeleteAsync(Path.Combine(repository.Location, remains), cancellation);
+            else await tool.RunAsync(["--recurse", "repo-rm", remains], cancellation);
         }
+    }
+
+    /// <summary>In a process of its own, because a network file system can hang.</summary>
+    private static async Task DeleteAsync(string directory, CancellationToken cancellation)
+    {
+        ToolResult result = await Tool.RunAsync(
+            new() { File = "/bin/rm", Arguments = ["-rf", "--", directory], WorkingDirectory = "/" }, cancellation: cancellation);
+        if (!result.IsSuccess) throw new IOException(result.Describe());
     }
 
     [GeneratedRegex(@"^\d{8}-\d{6}F(_\d{8}-\d{6}[DI])?$")]

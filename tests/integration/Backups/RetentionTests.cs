@@ -44,4 +44,27 @@ public sealed class RetentionTests
 
     private static Task AgeAsync(string backup, int days) => BackupCatalog.EditAsync(backup, line =>
         Regex.Replace(line, "(?<=\"backup-timestamp-(start|stop)\":)[0-9]+", time => $"{long.Parse(time.Value) - (days * 86_400)}"));
+
+    [Fact]
+    public Task Remains_of_a_failed_backup_are_deleted_without_an_internal_command() => SetupCluster.RunAsync(async cluster =>
+    {
+        string tools = Directory.CreateDirectory(Path.Combine(cluster.Root, "tools")).FullName;
+        string path = Environment.GetEnvironmentVariable("PATH")!, repository = Path.Combine(cluster.Root, "repository");
+        await File.WriteAllTextAsync($"{tools}/pgbackrest",
+            $"#!/bin/sh\ncase $* in *repo-rm*) exit 48;; esac\nPATH='{path}' exec pgbackrest \"$@\"\n");
+        await Shell.MustAsync("chmod", "+x", $"{tools}/pgbackrest");
+        cluster.Prefix = ["env", $"PATH={tools}:{path}"];
+        SetupNode a = cluster["a"];
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await cluster.SetUpAsync(a, "--repo", repository);
+        string[] finished = BackupSteps.FullBackups(repository);
+        string remains = Directory.CreateDirectory($"{repository}/backup/main/20990101-000000F").FullName;
+        await File.WriteAllTextAsync($"{remains}/backup.manifest.copy", "");
+
+        // This backup fails before pgBackRest, which would delete the remains itself.
+        await cluster.SetAsync(a, "postgresql.parameters.archive_command=/bin/false");
+        await cluster.RefusedAsync("failed", "backup", "now", "-c", a.File);
+
+        Assert.Equal(finished, BackupSteps.FullBackups(repository));
+    });
 }
