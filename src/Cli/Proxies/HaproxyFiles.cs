@@ -31,6 +31,8 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
 
     private string Fallback => plan.FallsBack ? $"\n    use_backend {prefix}-primary if {{ nbsrv({prefix}-replicas) eq 0 }}" : "";
 
+    private string Balance => plan.BalancesBySource ? "balance source\n    hash-type consistent" : "balance leastconn";
+
     /// <summary>A name that is safe in a configuration and as a file name.</summary>
     public static string NameOf(string text) => Unsafe().IsMatch(text) ? $"{Unsafe().Replace(text, "_")}-{StableHash.Of(text):x8}" : text;
 
@@ -94,7 +96,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
             tcp-request inspect-delay 5s
             {{RejectWhenFull}}
             tcp-request content use-service lua.{{prefix}}-cancel if { req.payload(4,4) -m bin {{CancelCode}} }{{Fallback}}
-            balance leastconn
+            {{Balance}}
             retries 2
             option redispatch 1
             # HAProxy requires the setting of the tracked backend here too.

@@ -25,6 +25,9 @@ internal sealed record ProxyPlan(
     /// <summary>Whether the replicas' port leads to the primary while no replica takes new sessions.</summary>
     public bool FallsBack { get; init; }
 
+    /// <summary>Whether all connections of a client host, and so its encrypted cancel requests, reach the same replica.</summary>
+    public bool BalancesBySource { get; init; }
+
     /// <summary>The version of PgBouncer at the last setup.</summary>
     public Version? PoolerVersion { get; init; }
 

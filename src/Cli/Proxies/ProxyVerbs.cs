@@ -25,6 +25,10 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
     private readonly Option<bool> print = new("--print") { Description = "Only print the files, and change nothing" };
     private readonly Option<string?> fallback = new Option<string?>("--replica-fallback")
     { Description = "Where the port for the replicas leads while no replica is current (default: none)" }.OneOf(["primary", "none"]);
+    private readonly Option<string?> balance = new Option<string?>("--replica-balance")
+    {
+        Description = "Choose the replica with the fewest sessions, or one replica for each client host (default: leastconn)",
+    }.OneOf(["leastconn", "source"]);
     private readonly Option<string?>
         address = SetupOptions.Text("--address", "HOST", "Address under which the members reach this machine"),
         endpoint = SetupOptions.Text("--endpoint", "NAME", "Name that clients use (default: the cluster's endpoint, or the address)"),
@@ -40,7 +44,10 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
     public Command Create()
     {
         var setup = new Command("setup", "Set up or update HAProxy, and optionally PgBouncer, on this machine")
-            { token, pooler, endpoint, address, port, replicaPort, fallback, statusPort, poolerPort, roots, directory, scope, ownUnits, print };
+        {
+            token, pooler, endpoint, address, port, replicaPort, fallback, balance, statusPort, poolerPort, roots, directory,
+            scope, ownUnits, print,
+        };
         setup.SetAction(SetUpAsync);
 
         var update = new Command("update", "Update the proxies on this machine if their clusters have changed. A timer runs this")
@@ -145,6 +152,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             StatusPort = Port(statusPort) ?? stored.StatusPort,
             PoolerPort = Port(poolerPort) ?? (stored.PoolerPort == 0 && parsed.GetValue(pooler) ? ProxyPlan.DefaultPoolerPort : stored.PoolerPort),
             FallsBack = parsed.GetValue(fallback) is { } choice ? choice == "primary" : stored.FallsBack,
+            BalancesBySource = parsed.GetValue(balance) is { } method ? method == "source" : stored.BalancesBySource,
             OwnRoots = parsed.GetValue(roots) is { } file ? ReadRoots(file) : stored.OwnRoots,
         };
         int[] ports = [plan.Port, plan.ReplicaPort, plan.StatusPort, plan.PoolerPort];

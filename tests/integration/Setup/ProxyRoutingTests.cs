@@ -76,6 +76,12 @@ public sealed class ProxyRoutingTests
         await c.SqlAsync("SELECT pg_wal_replay_resume()");
         await proxy.AwaitAnswerAsync(proxy.ReplicaPort, c);
         Assert.Equal(b.Port, await PortOfAsync(reader));
+
+        await b.SqlAsync("SELECT pg_wal_replay_resume()");
+        await Wait.UntilAsync("b to catch up", async () => (await b.GetAsync("/replica?lag=1MB")).Status == 200);
+        await proxy.SetUpAsync("--replica-balance", "source");
+        await proxy.AwaitLogAsync("main-replicas/a is DOWN");
+        await CancelWithTlsAsync(proxy, b, c);
     });
 
     private static async Task<ProxyMachine> FormAsync(SetupCluster cluster, SetupNode primary, params SetupNode[] replicas)
@@ -101,12 +107,27 @@ public sealed class ProxyRoutingTests
     {
         string query = $"SELECT pg_sleep(50), {proxy.ReplicaPort}";
         Task<Printed> running = proxy.PsqlAsync(proxy.ReplicaPort, query);
-        await Wait.UntilAsync("the query to run", async () => (await Task.WhenAll(servers.Select(server =>
-            server.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")))).Contains("1"));
+        await AwaitQueryAsync(servers);
         int psql = Assert.Single(ProcessControl.Where(id => File.ReadAllText($"/proc/{id}/cmdline").Contains(query)));
         ProcessControl.Signal(psql, ProcessControl.SigInt);
         Assert.Contains("canceling statement due to user request", (await running).Error);
     }
+
+    /// <summary>Npgsql encrypts its cancel request, so HAProxy takes the request for a new session.</summary>
+    private static async Task CancelWithTlsAsync(ProxyMachine proxy, params SetupNode[] servers)
+    {
+        await using NpgsqlConnection session = await proxy.OpenAsync(proxy.ReplicaPort);
+        await using var command = new NpgsqlCommand("SELECT pg_sleep(50)", session);
+        Task running = command.ExecuteScalarAsync();
+        await AwaitQueryAsync(servers);
+        command.Cancel();
+        Exception error = await Assert.ThrowsAnyAsync<Exception>(() => running);
+        Assert.Equal(PostgresErrorCodes.QueryCanceled, Assert.IsType<PostgresException>(error.GetBaseException()).SqlState);
+    }
+
+    private static Task AwaitQueryAsync(SetupNode[] servers) => Wait.UntilAsync("the query to run", async () =>
+        (await Task.WhenAll(servers.Select(static server =>
+            server.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")))).Contains("1"));
 
     private static Task<NpgsqlConnection> OpenReaderAsync(ProxyMachine proxy, SetupNode replica) =>
         Wait.ForAsync($"a session on {replica.Name}", async () =>
