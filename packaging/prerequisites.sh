@@ -237,6 +237,17 @@ require_s3_server() {
 
 install_s3_server() { rm -rf "$1" && micromamba create -q -y -p "$1" -c conda-forge seaweedfs=4.18; }
 
+# Puts Azurite, Azure's storage emulator, into PATH. If it is missing, it is installed into DIR from npm.
+require_azurite() {
+  command -v azurite-blob >/dev/null && return
+  command -v npm >/dev/null || require_package npm npm
+  patiently npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$1" azurite@3.35.0 </dev/null >&2 ||
+    fail "npm could not install Azurite"
+  # A Node.js below a home directory may be out of reach for the tests' user.
+  cp "$(node -p process.execPath)" "$1/node_modules/.bin/node" || fail "cannot copy Node.js to $1"
+  export PATH=$PATH:$1/node_modules/.bin
+}
+
 # PgBouncer of the distribution below PGBOUNCER_SERVER: unpacked into DIR where it is not installed.
 require_pgbouncer() {
   export PGBOUNCER_SERVER=/

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-HISTORIES = [f"integration/history/{seed}" for seed in range(1, 31)]
+HISTORIES = [f"integration/history/{seed}" for seed in ("short", *range(1, 30))]
 
 
 class PlanTests(unittest.TestCase):

@@ -1,5 +1,7 @@
 using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.IntegrationTests.Setup;
+using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Backups;
 
@@ -18,6 +20,18 @@ internal static class BackupSteps
         await cluster.BackupAsync(node, ["setup", .. arguments]);
         await cluster.SetAsync(node, "backup.schedule=", "backup.full_schedule=", "backup.verify_schedule=");
         await node.RunAsync("no open run", static run => run["ended_unix_ms"] is not null);
+    }
+
+    /// <summary>Chooses PostgreSQL 18, and pgBackRest 2.60 or later.</summary>
+    public static async Task UseCurrentProgramsAsync(this SetupCluster cluster)
+    {
+        cluster.PostgresBinaries = await OtherPostgres.BinariesAsync(18);
+        string tools = Directory.CreateDirectory(Path.Combine(cluster.Root, "tools")).FullName;
+        string pgBackRest = Path.GetFullPath($"{cluster.PostgresBinaries}/../../../../bin/pgbackrest");
+        File.CreateSymbolicLink(Path.Combine(tools, "pgbackrest"), pgBackRest);
+        cluster.Prefix = ["env", $"PATH={tools}:{Environment.GetEnvironmentVariable("PATH")}"];
+        string version = (await Shell.MustAsync(pgBackRest, "version")).Split(' ')[1];
+        Assert.True(Version.Parse(version) >= new Version(2, 60), $"{pgBackRest} has version {version}");
     }
 
     /// <summary>The repository, as <c>backup list</c> shows it.</summary>

@@ -1,6 +1,5 @@
 using Npgsql;
 using Patroni.Raft.IntegrationTests.Backups;
-using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
@@ -11,7 +10,7 @@ public sealed class CurrentVersionTests
     [Fact]
     public Task No_commit_is_lost_in_a_switchover_a_failover_a_rewind_and_a_restore() => SetupCluster.RunAsync(async cluster =>
     {
-        await UseCurrentProgramsAsync(cluster);
+        await cluster.UseCurrentProgramsAsync();
         (SetupNode a, SetupNode b, SetupNode c) = (cluster["a"], cluster["b"], cluster["c"]);
         SetupNode[] nodes = [a, b, c];
         string repository = Path.Combine(cluster.Root, "repository");
@@ -47,17 +46,6 @@ public sealed class CurrentVersionTests
         await cluster.MustAsync(["init", "main", "--from-repo", repository, .. cluster["rebuilt"].Options]);
         await HasAllRowsAsync(cluster["rebuilt"], writer);
     });
-
-    private static async Task UseCurrentProgramsAsync(SetupCluster cluster)
-    {
-        cluster.PostgresBinaries = await OtherPostgres.BinariesAsync(18);
-        string tools = Directory.CreateDirectory(Path.Combine(cluster.Root, "tools")).FullName;
-        string pgBackRest = Path.GetFullPath($"{cluster.PostgresBinaries}/../../../../bin/pgbackrest");
-        File.CreateSymbolicLink(Path.Combine(tools, "pgbackrest"), pgBackRest);
-        cluster.Prefix = ["env", $"PATH={tools}:{Environment.GetEnvironmentVariable("PATH")}"];
-        string version = (await Shell.MustAsync(pgBackRest, "version")).Split(' ')[1];
-        Assert.True(Version.Parse(version) >= new Version(2, 60), $"{pgBackRest} has version {version}");
-    }
 
     private static string ConnectionStringOf(SetupNode[] nodes) => new NpgsqlConnectionStringBuilder
     {

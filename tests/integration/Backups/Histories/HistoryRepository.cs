@@ -1,0 +1,77 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Patroni.Raft.IntegrationTests.Setup;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Backups.Histories;
+
+/// <summary>A backup as pgBackRest lists it.</summary>
+internal sealed record ListedBackup(string Label, long EndedMs, string FirstSegment)
+{
+    public string FullLabel => Label.Split('_')[0];
+
+    public bool IsFull => Label == FullLabel;
+}
+
+/// <summary>Reads and damages a repository without the product.</summary>
+internal sealed class HistoryRepository(SetupCluster cluster, string location, params string[] options)
+{
+    /// <summary>What follows <c>--repo</c>. pgBackRest would read a damaged file three times, with pauses of 15 s.</summary>
+    public string[] Arguments => [location, "--option", "job-retry=0", .. options];
+
+    private string Configuration => Path.Combine(cluster.Root, "inspection.conf");
+
+    /// <summary>Takes the configuration for later calls from a node that uses the repository.</summary>
+    public async Task ConnectAsync(SetupNode node)
+    {
+        string generated = $"{node.RaftDirectory}/pgbackrest/pgbackrest.conf";
+        await Wait.UntilAsync(generated, () => File.Exists(generated));
+        File.Copy(generated, Configuration);
+    }
+
+    /// <summary>The backups, oldest first. Each must have a directory, and no other directory may be left.</summary>
+    public async Task<ListedBackup[]> BackupsAsync()
+    {
+        ListedBackup[] backups =
+        [
+            .. from backup in JsonNode.Parse(await RunAsync("--output=json", "info"))![0]!["backup"]!.AsArray()
+               select new ListedBackup(
+                   (string)backup["label"]!, 1000 * (long)backup["timestamp"]!["stop"]!, (string)backup["archive"]!["start"]!),
+        ];
+        Assert.Equal(backups.Select(static backup => backup.Label), await ListAsync("backup/main", "^2.*[FD]$"));
+        return backups;
+    }
+
+    /// <summary>The paths of the archived segments, in the order of their names.</summary>
+    public async Task<string[]> SegmentsAsync() =>
+        [.. (await ListAsync("archive/main", "/[0-9A-F]{24}-.*lz4$", "--recurse")).Select(static file => $"archive/main/{file}")];
+
+    public async Task DeleteAsync(string file)
+    {
+        if (Path.IsPathRooted(location)) File.Delete(Path.Combine(location, file));
+        else await RunAsync("repo-rm", file);
+    }
+
+    /// <summary>Flips a bit in the first bundle of a backup, at a fraction of the bundle's length.</summary>
+    public async Task DamageAsync(string label, double place)
+    {
+        string directory = $"backup/main/{label}/bundle", bundle = $"{directory}/{(await ListAsync(directory, "."))[0]}";
+        bool isLocal = Path.IsPathRooted(location);
+        string file = isLocal ? Path.Combine(location, bundle) : Path.Combine(cluster.Root, "bundle");
+        if (!isLocal) await TransferAsync("repo-get", ">");
+        BackupSteps.FlipBit(file, (int)(place * new FileInfo(file).Length));
+        if (!isLocal) await TransferAsync("repo-put", "<");
+
+        Task TransferAsync(string command, string direction) => Shell.MustAsync(
+            "sh", "-c", $"""pgbackrest --config="$0" --raw {command} "$1" {direction} "$2" """, Configuration, bundle, file);
+    }
+
+    private async Task<string[]> ListAsync(string directory, string pattern, params string[] arguments) =>
+    [
+        .. (await RunAsync([.. arguments, "repo-ls", directory])).Split('\n')
+            .Where(name => Regex.IsMatch(name, pattern)).Order(StringComparer.Ordinal),
+    ];
+
+    private Task<string> RunAsync(params string[] arguments) =>
+        Shell.MustAsync("env", [.. cluster.Prefix, "pgbackrest", $"--config={Configuration}", "--stanza=main", .. arguments]);
+}
