@@ -150,8 +150,11 @@ class Cases:
         """Ends the agents, so this case must be the last."""
         rate = self.paced_rate
         self.script = BareCluster(self.cluster, self.plain_proxy)
-        self.measure(self.plain_proxy.client, self.options.runs,
-                     {f"Switchover at {rate:.0f} transactions a second": self.script.switch_over}, rate)
+        title, target = f"Switchover at {rate:.0f} transactions a second", self.plain_proxy.client
+        self.measure(target, self.options.runs, {title: self.script.switch_over}, rate)
+        self.script.settle()
+        self.script.stop_archiving()
+        self.measure(target, self.options.runs, {f"{title}, without an archive": self.script.switch_over}, rate)
 
     def paced(self) -> None:
         """Planned changes at a third of pgbench's maximum, without and with many logged-in clients."""

@@ -1,4 +1,4 @@
-"""Switches over with PostgreSQL and PgBouncer alone. No agent can be faster, because nothing is checked or recorded."""
+"""Switches over with PostgreSQL and PgBouncer alone. Nothing is checked or recorded."""
 import signal
 import time
 from pathlib import Path
@@ -8,10 +8,8 @@ from hosts import BIN_DIR, Cluster, Host, wait
 from proxies import PlainProxy
 
 POLL_SECONDS = 0.005
-# The agents archive the last segment after the pause, so the script does not wait for the archive either.
 SETTINGS = """
     synchronous_standby_names = 'ANY 1 (*)'
-    archive_command = '/bin/true'
     restore_command = ''
     primary_slot_name = ''
     wal_keep_size = 2GB
@@ -23,7 +21,7 @@ class BareCluster:
 
     def __init__(self, cluster: Cluster, proxy: PlainProxy) -> None:
         self.hosts, self.proxy, self.primary = cluster.hosts, proxy, cluster.healthy()
-        self.passwords = self.primary.passwords()
+        self.passwords, self.settings = self.primary.passwords(), SETTINGS
         self.primary.command("stop-cluster", "--force")
         for host in self.hosts:
             host.stop()
@@ -40,10 +38,18 @@ class BareCluster:
         return f"{self.login('replicator', self.primary)} application_name={host.name}"
 
     def start(self, host: Host) -> None:
-        (host.data / "postgresql.auto.conf").write_text(f"{SETTINGS}\nprimary_conninfo = '{self.upstream_of(host)}'\n")
+        upstream = f"primary_conninfo = '{self.upstream_of(host)}'\n"
+        (host.data / "postgresql.auto.conf").write_text(self.settings + upstream)
         if host is not self.primary:
             (host.data / "standby.signal").touch()
         host.agent = host.launch(f"{BIN_DIR}/postgres", "-D", host.data)
+
+    def stop_archiving(self) -> None:
+        """A shutdown then waits for no archive, and no archiver competes with the promotion."""
+        self.settings += "archive_command = '/bin/true'\n"
+        for host in self.hosts:
+            host.sql("ALTER SYSTEM SET archive_command = '/bin/true'")
+            host.sql("SELECT pg_reload_conf()")
 
     def point_proxy(self) -> None:
         self.proxy.point_at(self.primary.address, 5432)

@@ -65,6 +65,9 @@ class Patroni:
             "--force", "--quiet", *(f"--set={key}={value}" for key, value in FASTEST.items()))
         # Each member reads the change in its next loop.
         time.sleep(2 * self.loop_wait)
+        for host in self.cluster.hosts:
+            if not FASTEST.items() <= host.get("/config").items():
+                raise RuntimeError(f"{host.name} does not have the settings {FASTEST}")
         self.title, self.loop_wait = "Patroni, fastest", FASTEST["loop_wait"]
 
     def start_etcd(self, host: Host) -> None:
