@@ -1,7 +1,9 @@
 """The S3 requests that pgBackRest makes, served from memory on loopback. Each response is delayed."""
+import bisect
 import re
 import ssl
 import subprocess
+import sys
 import threading
 import time
 from email.utils import formatdate
@@ -9,13 +11,17 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+PAGE_SIZE = 1000
+
 
 class Bucket(ThreadingHTTPServer):
     request_queue_size = 64
 
     def __init__(self, directory: Path) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
-        self.latency = 0.0
+        self.latency, self.requests = 0.0, 0
+        self.lock = threading.Lock()
+        self.keys: list[str] = []
         self.objects: dict[str, tuple[bytes, float]] = {}
         self.parts: dict[str, dict[int, bytes]] = {}
         certificate, key = directory / "s3.crt", directory / "s3.key"
@@ -29,18 +35,37 @@ class Bucket(ThreadingHTTPServer):
                         "repo1-s3-key=unchecked-key\nrepo1-s3-key-secret=unchecked-secret\n")
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def listing(self, prefix: str, delimiter: str) -> str:
-        entries = set()
-        for key, (content, written) in self.objects.copy().items():
-            if not key.startswith(prefix):
-                continue
-            if delimiter and (end := key.find(delimiter, len(prefix))) >= 0:
-                entries.add(f"<CommonPrefixes><Prefix>{key[:end + 1]}</Prefix></CommonPrefixes>")
-            else:
+    def put(self, key: str, content: bytes, written: float | None = None) -> None:
+        with self.lock:
+            if key not in self.objects:
+                bisect.insort(self.keys, key)
+            self.objects[key] = content, written or time.time()
+
+    def delete(self, key: str) -> None:
+        with self.lock:
+            if self.objects.pop(key, None):
+                del self.keys[bisect.bisect_left(self.keys, key)]
+
+    def listing(self, prefix: str, delimiter: str, token: str) -> str:
+        """One page. Its continuation token is the first key of the next page."""
+        entries: list[str] = []
+        rest = "<IsTruncated>false</IsTruncated>"
+        with self.lock:
+            index = bisect.bisect_left(self.keys, token or prefix)
+            while index < len(self.keys) and (key := self.keys[index]).startswith(prefix):
+                if len(entries) == PAGE_SIZE:
+                    rest = f"<IsTruncated>true</IsTruncated><NextContinuationToken>{key}</NextContinuationToken>"
+                    break
+                if delimiter and (end := key.find(delimiter, len(prefix))) >= 0:
+                    entries.append(f"<CommonPrefixes><Prefix>{key[:end + 1]}</Prefix></CommonPrefixes>")
+                    index = bisect.bisect_left(self.keys, key[:end + 1] + chr(sys.maxunicode))
+                    continue
+                content, written = self.objects[key]
                 modified = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(written))
-                entries.add(f"<Contents><Key>{key}</Key><LastModified>{modified}</LastModified>"
-                            f"<Size>{len(content)}</Size></Contents>")
-        return f"<ListBucketResult><IsTruncated>false</IsTruncated>{''.join(sorted(entries))}</ListBucketResult>"
+                entries.append(f"<Contents><Key>{key}</Key><LastModified>{modified}</LastModified>"
+                               f"<Size>{len(content)}</Size></Contents>")
+                index += 1
+        return f"<ListBucketResult>{rest}{''.join(entries)}</ListBucketResult>"
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -52,6 +77,8 @@ class Handler(BaseHTTPRequestHandler):
         url = urlsplit(self.path)
         key = unquote(url.path)[1:].partition("/")[2]
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        with self.server.lock:
+            self.server.requests += 1
         time.sleep(self.server.latency)
         content = self.execute(key, dict(parse_qsl(url.query, keep_blank_values=True)), body)
         self.send_response(404 if content is None else 200)
@@ -67,7 +94,8 @@ class Handler(BaseHTTPRequestHandler):
     def execute(self, key: str, query: dict[str, str], body: bytes) -> bytes | None:
         objects, parts = self.server.objects, self.server.parts
         if "list-type" in query:
-            return self.server.listing(query.get("prefix", ""), query.get("delimiter", "")).encode()
+            names = ("prefix", "delimiter", "continuation-token")
+            return self.server.listing(*(query.get(name, "") for name in names)).encode()
         if self.command in ("GET", "HEAD"):
             return objects[key][0] if key in objects else None
         if "uploads" in query:
@@ -76,13 +104,13 @@ class Handler(BaseHTTPRequestHandler):
         if "partNumber" in query:
             parts[key][int(query["partNumber"])] = body
         elif "uploadId" in query:
-            objects[key] = b"".join(part for _, part in sorted(parts.pop(key).items())), time.time()
+            self.server.put(key, b"".join(part for _, part in sorted(parts.pop(key).items())))
             return b"<CompleteMultipartUploadResult><ETag>unchecked</ETag></CompleteMultipartUploadResult>"
         elif self.command == "PUT":
-            objects[key] = body, time.time()
+            self.server.put(key, body)
         else:
             for deleted in re.findall("<Key>(.*?)</Key>", body.decode()) or [key]:
-                objects.pop(deleted, None)
+                self.server.delete(deleted)
         return b""
 
     def log_message(self, *_: object) -> None:
