@@ -27,7 +27,6 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
     public async Task RunAsync(RepositoryChoice choice, int? retention, CancellationToken cancellation)
     {
         ClusterView view = await cluster.ReadAsync(cancellation);
-        retention ??= choice.Retention;
         StateResponse state = (await cluster.Api.GetAsync("/state", cancellation)).Require<StateResponse>();
         DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(cancellation)));
         if (WhyRefused(choice, view, state, settings) is { } refusal) throw new CliException(refusal);
@@ -37,6 +36,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         if (former is not null) absent = await FindAbsentAsync(view, cancellation);
         (string Name, Uri Api)[] running = [.. members.Where(member => !absent.Contains(member.Name))];
         BackupRepository repository = Prepare(choice, former);
+        if (former?.Location == repository.Location) choice = KeepRetention(choice, settings.Backup);
+        retention ??= choice.Retention;
         long kept = retention ?? settings.Backup.Retention;
         long lastRun = (await backups.ListAsync(cancellation)).Runs.LastOrDefault()?.Id ?? 0;
         long? days = choice.RetentionDays ?? settings.Backup.RetentionDays;
@@ -87,6 +88,15 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             lastRun = (open ?? await backups.ChangeAsync(existing == 0 ? "full" : "diff", cancellation)).Id - 1;
         }
         await backups.FollowAsync(run => run.Id > lastRun && run.Kind is "full" or "diff", terminal, cancellation);
+    }
+
+    /// <summary>A file that is given again for its new keys may still have a retention that the operator has raised since.</summary>
+    private RepositoryChoice KeepRetention(RepositoryChoice choice, BackupSettings present)
+    {
+        if (!(choice.Retention < present.Retention || choice.RetentionDays < present.RetentionDays)) return choice;
+        terminal.Error.WriteLine("Note: repo1-retention-full is lower than the cluster's retention, and is not used. "
+            + "To keep fewer backups, change backup.retention or backup.retention_days with 'patroni-raft edit-config'.");
+        return choice with { Retention = null, RetentionDays = null };
     }
 
     private string? WhyRefused(RepositoryChoice choice, ClusterView view, StateResponse state, DynamicConfiguration settings) =>

@@ -46,6 +46,25 @@ public sealed class RetentionTests
         Regex.Replace(line, "(?<=\"backup-timestamp-(start|stop)\":)[0-9]+", time => $"{long.Parse(time.Value) - (days * 86_400)}"));
 
     [Fact]
+    public Task New_options_do_not_bring_back_a_lower_retention() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        string repository = Path.Combine(cluster.Root, "repository"), empty = Path.Combine(cluster.Root, "empty");
+        await File.WriteAllTextAsync(empty, "");
+        string[] options = ["--repo", repository, "--option", "repo1-retention-full=1"];
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await cluster.SetUpAsync(a, options);
+        await cluster.SetAsync(a, "backup.retention=10");
+        await cluster.BackupAsync(a, "now", "--full");
+
+        Printed setup = await cluster.BackupAsync(a, ["setup", .. options, "--option", "job-retry=1", "--options-file", empty]);
+
+        Assert.Equal(2, BackupSteps.FullBackups(repository).Length);
+        Assert.Matches("(?s)--options-file is empty.*lower than the cluster's retention", setup.Error);
+        await cluster.RefusedAsync("it is empty", ["init", "main", "--from-repo", repository, "--to", "", .. cluster["copy"].Options]);
+    });
+
+    [Fact]
     public Task Remains_of_a_failed_backup_are_deleted_without_an_internal_command() => SetupCluster.RunAsync(async cluster =>
     {
         string tools = Directory.CreateDirectory(Path.Combine(cluster.Root, "tools")).FullName;
