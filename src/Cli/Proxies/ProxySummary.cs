@@ -36,6 +36,8 @@ internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
 
         yield return $"Start or reload 'haproxy -W -f {files.Haproxy(cluster).ConfigurationFile}'.";
         if (files.Pooler(cluster) is { } pooler) yield return $"Start or reload 'pgbouncer {pooler.ConfigurationFile}'.";
+        yield return "A running program needs a reload only if this command has written a file. "
+            + "Give --directory again whenever you run 'proxy setup' or 'proxy update'.";
     }
 
     private IEnumerable<string> Warnings()
