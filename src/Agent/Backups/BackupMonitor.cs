@@ -121,9 +121,10 @@ public sealed class BackupMonitor(
         if (survey.Rivals.IsEmpty && survey.DescribeInherited(policy) is { } inherited
             && stored.Count(static backup => backup.IsFull) > RetentionRules.Configured(policy, stored, now))
             problems.Add(new(ProblemCodes.BackupInherited, $"no backup expires, because {inherited}"));
-        IEnumerable<StoredBackup> sources =
-            readsAllWal ? DamageRules.Restorable(survey.Present, State.Backups?.Findings) : survey.Own.Take(1);
-        IReadOnlyList<RecoveryInterval> found = await windows.ReadAsync(settings, survey, sources, cancellation);
+        ImmutableArray<BackupFinding>? findings = State.Backups?.Findings;
+        IReadOnlyList<RecoveryInterval> found = await windows.ReadAsync(
+            settings, survey with { Archive = survey.Archive?.Without(DamageRules.DamagedSegments(findings)) },
+            readsAllWal ? DamageRules.Restorable(survey.Present, findings) : survey.Own.Take(1), cancellation);
         lock (publishing)
         {
             IReadOnlyList<RecoveryInterval>? window = readsAllWal ? found : Extend(Status, survey, found);

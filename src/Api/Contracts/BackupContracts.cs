@@ -11,7 +11,8 @@ public sealed record BackupsResponse(
     [Doc("Recent runs, oldest first.")] IReadOnlyList<BackupInfo> Runs,
     long? NextBackupUnixMs = null,
     long? NextVerificationUnixMs = null,
-    [Doc("Only on the primary: the repository as it was last read.")] RepositoryInfo? Repository = null);
+    [Doc("Only on the primary: the repository as it was last read.")] RepositoryInfo? Repository = null,
+    [Doc("The WAL segments that a verification could not replay, if there are any.")] IReadOnlyList<string>? DamagedSegments = null);
 
 /// <summary>The contents of the repository.</summary>
 public sealed record RepositoryInfo(

@@ -34,7 +34,8 @@ internal static class BackupEndpoints
             [.. problems.Select(static problem => new BackupProblem(problem.Code, problem.Message))],
             [.. (state.Backups?.Runs ?? []).Select(Describe)],
             new[] { BackupKind.Full, BackupKind.Diff }.Min(kind => BackupRules.NextTime(state, kind)), BackupRules.NextTime(state, BackupKind.Verify),
-            status is null ? null : Describe(status)));
+            status is null ? null : Describe(status),
+            DamageRules.DamagedSegments(state.Backups?.Findings) is [_, ..] segments ? segments : null));
     }
 
     public static async Task Start(HttpContext context, ApiContext api)

@@ -274,25 +274,35 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     private async Task<RecoveryPlan> PlanFromRepositoryAsync(
         BackupRepository repository, RecoveryTarget target, bool isCheck, CancellationToken cancellation)
     {
-        SurveyDepth depth = isCheck ? SurveyDepth.Everything : SurveyDepth.Backups;
-        RepositorySurvey survey = await AskPostgresAsync(() => RepositorySurvey.TakeAsync(settings, new(repository), depth, cancellation));
+        RepositorySurvey survey = await SurveyAsync(isCheck ? SurveyDepth.Everything : SurveyDepth.Backups);
+        // An older backup can replace an incomplete one only if the WAL between the two exists.
+        if (!isCheck && survey.Present.Any(static backup => backup.MissingFiles is not null))
+            survey = await SurveyAsync(SurveyDepth.Everything);
         RecoveryPath path = Timeline is not { } chosen ? survey.PathAt(target.Time)
             : survey.PathTo(chosen) ?? throw new CliException($"Neither the primary nor the archive has the history of timeline {chosen}. "
                 + "Choose one of the timelines that 'patroni-raft history' shows.");
-        RecoveryPlan plan = ChooseBackups(survey.Present, new(target, path));
+        RecoveryPlan plan = ChooseBackups(survey.Present, survey.Archive, new(target, path));
         await RequireTablespacesAsync(repository, plan, cancellation);
-        if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
+        if (isCheck)
+        {
+            BackupsResponse record = (await cluster.Api.GetAsync("/backups", cancellation)).Require<BackupsResponse>();
+            await WalCheck.RunAsync(settings, survey, record.DamagedSegments ?? [], plan, terminal, cancellation);
+        }
         if (Timeline is null && survey.Archive is { } archive)
         {
             foreach (string other in RecoveryPlanner.OtherBranches(archive, path, plan.Backups[0]))
                 terminal.Error.WriteLine($"Note: The restore leaves out {other}. To restore those instead, use --timeline.");
         }
         return plan;
+
+        Task<RepositorySurvey> SurveyAsync(SurveyDepth depth) =>
+            AskPostgresAsync(() => RepositorySurvey.TakeAsync(settings, new(repository), depth, cancellation));
     }
 
     private async Task RequireTablespacesAsync(BackupRepository repository, RecoveryPlan plan, CancellationToken cancellation)
     {
-        List<LateTablespace> late = await LateTablespace.FindAsync(settings.DataDir, new(repository), [plan.Backups[0]], cancellation);
+        List<LateTablespace> late = await LateTablespace.FindAsync(settings, new(repository), [plan.Backups[0]], cancellation);
+        if (LateTablespace.CanBeCreated(settings)) late.RemoveAll(static dropped => Directory.Exists(dropped.Location));
         if (late.MinBy(static one => one.Since) is not { } first) return;
         if (plan.Target != RecoveryTarget.Latest && !(plan.Target.Time >= first.Since))
         {
@@ -300,20 +310,25 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
                 $"Warning: The restore fails if the recovery reaches the creation of the tablespace in {first.Location}.");
             return;
         }
-        throw new CliException($"The tablespace in {first.Location} was created after the backup {first.Backup.Label}, so a recovery "
-            + "on this machine would overwrite its live files. "
+        string cause = $"The tablespace in {first.Location} was created after the backup {first.Backup.Label}";
+        if (LateTablespace.CanBeCreated(settings))
+        {
+            throw new CliException($"{cause}, and was dropped again. The recovery needs that directory. "
+                + $"Create it for user {Environment.UserName}, and repeat the command.");
+        }
+        throw new CliException($"{cause}, so a recovery on this machine would overwrite live files. "
             + (plan.Target == RecoveryTarget.Latest ? "Run 'patroni-raft backup now' first"
                 : "Choose a time in the window of 'patroni-raft backup list'")
             + ", or use init --from-repo on another machine.");
     }
 
     /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>
-    private RecoveryPlan ChooseBackups(IReadOnlyList<StoredBackup> stored, RecoveryPlan plan)
+    private RecoveryPlan ChooseBackups(IReadOnlyList<StoredBackup> stored, ArchiveInventory? archive, RecoveryPlan plan)
     {
         var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup)
         { Position = plan.Target.Position };
         if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
-        plan = plan with { Backups = RecoveryPlanner.PreferComplete(copy.CandidatesIn(stored, plan, request)) };
+        plan = plan with { Backups = RecoveryPlanner.PreferComplete(copy.CandidatesIn(stored, plan, request), plan.Path, archive) };
         if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.Path.Timeline).Message);
         if (plan.Backups[0].Damage is { } damage)
             terminal.Error.WriteLine($"Warning: The backup {plan.Backups[0].Label} {damage}. To start from an older backup, use --backup.");

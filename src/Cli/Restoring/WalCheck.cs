@@ -11,8 +11,10 @@ internal static class WalCheck
 {
     /// <exception cref="CliException">The WAL does not lead from the chosen backup to the target.</exception>
     public static async Task RunAsync(
-        PostgresSettings settings, RepositorySurvey survey, RecoveryPlan plan, Terminal terminal, CancellationToken cancellation)
+        PostgresSettings settings, RepositorySurvey survey, IReadOnlyList<string> damagedSegments, RecoveryPlan plan,
+        Terminal terminal, CancellationToken cancellation)
     {
+        survey = survey with { Archive = survey.Archive?.Without(damagedSegments) };
         StoredBackup backup = plan.Backups[0];
         if (survey.Archive is not { } archive || archive.Id != backup.ArchiveId)
         {
@@ -29,10 +31,13 @@ internal static class WalCheck
         if (plan.Target.Position is { } position && SegmentRange.SegmentOf(position, archive.SegmentBytes) < missing.First) return;
         // The restore begins by archiving the primary's remaining WAL.
         string name = missing.Name(archive.SegmentBytes), status = Path.Combine(settings.DataDir, "pg_wal", "archive_status", name);
-        if (missing.Timeline == survey.Path.Timeline && (missing.End == SegmentRange.OpenEnd || File.Exists(status + ".ready"))) return;
+        bool isDamaged = damagedSegments.Contains(name);
+        if (!isDamaged && missing.Timeline == survey.Path.Timeline
+            && (missing.End == SegmentRange.OpenEnd || File.Exists(status + ".ready"))) return;
         IEnumerable<RecoveryInterval> window = await new WindowReader().ReadAsync(settings, survey with { Path = path }, [backup], cancellation);
         if (window.Any(period => plan.Target.Time <= period.End)) return;
-        throw new CliException($"A recovery from the backup {backup.Label} would not reach {plan.Target}, because the archive lacks WAL {name}. "
+        throw new CliException($"A recovery from the backup {backup.Label} would not reach {plan.Target}, because "
+            + (isDamaged ? $"a verification could not replay WAL {name}. " : $"the archive lacks WAL {name}. ")
             + "Choose a time in the recovery window that 'patroni-raft backup list' shows.");
     }
 }

@@ -52,6 +52,8 @@ public sealed class RebuildFetcher(BackupRepository repository)
               for link in pg_tblspc/*; do [ "$link" -ef "$place" ] && continue 2; done
               set -- "$place/PG_$(cat PG_VERSION)"_*
               [ ! -e "$1" ] || { printf %s "$place" >{{Quote(OccupiedFile)}}; exit 126; }
+              # A new machine lacks the directory. If it cannot be created, PostgreSQL's error names it.
+              mkdir -p -m 700 -- "$place" || :
             done
 
             """);

@@ -105,7 +105,7 @@ public sealed record RepositorySurvey(
         ArchiveInventory? wal = id is null ? null : await new ArchiveReader(tool, id, segmentBytes) { Cache = cache ?? new() }
             .ReadAsync(own.FirstOrDefault()?.FirstSegment ?? identity[1][..8], withOlder: depth >= SurveyDepth.Window, path, cancellation);
         List<LateTablespace> late = await LateTablespace.FindAsync(
-            settings.DataDir, tool, depth >= SurveyDepth.Window ? own : [.. own.Take(1)], cancellation);
+            settings, tool, depth >= SurveyDepth.Window ? own : [.. own.Take(1)], cancellation);
         return new(contents, path, own, wal) { Present = present, Lost = lost, LateTablespaces = late };
 
         ImmutableArray<StoredBackup> OwnOf(IEnumerable<StoredBackup> backups) =>

@@ -27,7 +27,7 @@ public static partial class UnfinishedBackups
             if ((await tool.ListBackupsAsync(cancellation, label)).Contains("backup.manifest")) continue;
             if (!isPrimary()) return;
             string remains = $"backup/{repository.Stanza}/{label}";
-            // "expire" needs free space too, and keeps a backup that could be resumed. For a bucket, only an internal
+            // "expire" can need free space, and can keep a backup that could be resumed. For a bucket, only an internal
             // command remains. If a version lacks that command, the next backup still deletes the remains.
             if (Path.IsPathRooted(repository.Location)) await DeleteAsync(Path.Combine(repository.Location, remains), cancellation);
             else await tool.RunAsync(["--recurse", "repo-rm", remains], cancellation);

@@ -63,7 +63,9 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
         {
             Status = verdict == BackupVerdict.Complete ? BackupStatus.Succeeded : BackupStatus.Unrestorable,
             Detail = detail,
-            Finding = plan.Backups is [var verified] ? new(verified.Label, verdict) : null,
+            Finding = plan.Backups is [var verified]
+                ? new(verified.Label, verdict) { Segment = verdict == BackupVerdict.Unrestorable ? copy.LastSegment : null }
+                : null,
         };
 
         async Task<IReadOnlyList<StoredBackup>> RequireRepositoryAsync()

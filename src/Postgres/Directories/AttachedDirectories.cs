@@ -69,6 +69,7 @@ public static partial class AttachedDirectories
             ImmutableArray<AttachedDirectory> links = [.. Links(settings.DataDir)
                 .Select(link => new AttachedDirectory(link.IsWal, link.IsWal ? system : Inode(link.Target, major), major, link.Target))];
             if (!links.SequenceEqual(Read(settings))) Write(settings, links);
+            TablespaceRecord.Update(settings);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

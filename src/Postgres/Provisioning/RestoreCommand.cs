@@ -32,6 +32,10 @@ internal static partial class RestoreCommand
             .Select(static tries => tries.First()),
     ];
 
+    /// <summary>The segment at which the recovery with that log has ended; null if it has asked for none.</summary>
+    public static string? LastNeeded(string? text) =>
+        ParseFailures(text) is [var first, ..] ? first.Segment : Request().Matches(text ?? "").LastOrDefault()?.Groups[1].Value;
+
     /// <summary>Whether the command delivers a segment to a data directory in which no server runs.</summary>
     public static async Task<bool> CanFetchAsync(string command, string segment, string dataDir, CancellationToken cancellation)
     {

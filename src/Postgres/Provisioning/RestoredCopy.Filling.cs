@@ -20,6 +20,9 @@ public sealed partial class RestoredCopy
 
     private int? methodStatus;
 
+    /// <summary>The WAL segment at which the last recovery has ended; null if no recovery has begun.</summary>
+    internal string? LastSegment => RestoreCommand.LastNeeded(DurableFile.ReadOrNull(RequestsFile));
+
     private string RequestsFile => Path.Combine(Place, "wal-requests");
 
     /// <summary>

@@ -19,6 +19,12 @@ public sealed record ArchiveInventory(string Id, int SegmentBytes, WalSet Segmen
     public IEnumerable<SegmentRange> Ends => Segments.Ranges.GroupBy(static range => range.Timeline)
         .Select(static ranges => SegmentRange.Of(ranges.Key, ranges.Last().End - 1));
 
+    /// <summary>The archive as if it lacked the segments with some names.</summary>
+    public ArchiveInventory Without(IEnumerable<string> names) => this with
+    {
+        Segments = Segments - new WalSet(names.Select(name => SegmentRange.Parse(name, SegmentBytes)).OfType<SegmentRange>()),
+    };
+
     /// <summary>The path to a timeline. Without a history file, the path has no ancestors.</summary>
     public RecoveryPath PathTo(TimelineId timeline) => Paths.GetValueOrDefault(timeline) ?? new(timeline, []);
 

@@ -67,11 +67,15 @@ public static class DamageRules
         return LastGood([.. present.Where(IsEarlier)], own.Where(IsEarlier), backups.Findings, canRestore);
     }
 
-    /// <summary>The backups that have failed no verification, and need no backup that has.</summary>
+    /// <summary>Leaves out the backups whose files a verification could not restore, and the backups that need those.</summary>
     public static IEnumerable<StoredBackup> Restorable(IEnumerable<StoredBackup> backups, ImmutableArray<BackupFinding>? findings) =>
-        backups.Where(backup => backup.References.Append(backup.Label)
-            .All(label => findings?.Contains(new(label, BackupVerdict.Unrestorable)) != true));
+        backups.Where(backup => !backup.References.Append(backup.Label)
+            .Any(label => findings?.Any(finding => finding.IsFailureOf(label) && finding.Segment is null) == true));
+
+    /// <summary>The WAL segments that a verification could not replay. They end the recovery from any earlier backup too.</summary>
+    public static string[] DamagedSegments(ImmutableArray<BackupFinding>? findings) =>
+        [.. (findings ?? []).Select(static finding => finding.Segment).OfType<string>().Distinct()];
 
     private static IEnumerable<StoredBackup> Failed(IEnumerable<StoredBackup> present, ImmutableArray<BackupFinding>? findings) =>
-        present.Where(backup => findings?.Contains(new(backup.Label, BackupVerdict.Unrestorable)) == true);
+        present.Where(backup => findings?.Any(finding => finding.IsFailureOf(backup.Label)) == true);
 }

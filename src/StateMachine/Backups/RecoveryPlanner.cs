@@ -27,11 +27,19 @@ public static class RecoveryPlanner
     }
 
     /// <summary>
-    /// The candidates without those that lack relation files, unless no others remain. An older backup and the WAL
-    /// still have a file that the primary has lost.
+    /// The candidates without those that lack relation files, if a complete backup can replace them. An older backup
+    /// and the WAL still have a file that the primary has lost, unless a part of that WAL is missing.
     /// </summary>
-    public static ImmutableArray<StoredBackup> PreferComplete(ImmutableArray<StoredBackup> candidates) =>
-        candidates.RemoveAll(static backup => backup.MissingFiles is not null) is [_, ..] complete ? complete : candidates;
+    public static ImmutableArray<StoredBackup> PreferComplete(
+        ImmutableArray<StoredBackup> candidates, RecoveryPath path, ArchiveInventory? archive)
+    {
+        ImmutableArray<StoredBackup> complete = candidates.RemoveAll(static backup => backup.MissingFiles is not null);
+        if (complete.IsEmpty) return candidates;
+        if (archive is null || archive.Id != complete[0].ArchiveId) return complete;
+        SegmentRange newest = candidates[0].First;
+        WalSet between = path.Needed(complete[0].First.First, archive.SegmentBytes).Before(newest.Timeline, newest.First);
+        return (between - archive.Segments).IsEmpty ? complete : candidates;
+    }
 
     /// <summary>The newest backup that matches a request. Its archive is the input of <see cref="Plan"/>.</summary>
     public static StoredBackup? Newest(IEnumerable<StoredBackup> backups, RecoveryRequest request) =>
@@ -87,7 +95,8 @@ public static class RecoveryPlanner
         }
         WalSet missing = Missing(candidates[0]);
         SegmentRange last = SegmentRange.Of(end.Timeline, end.End - 1);
-        ImmutableArray<StoredBackup> usable = PreferComplete([.. candidates.TakeWhile(backup => Missing(backup) == missing)]);
+        ImmutableArray<StoredBackup> usable =
+            PreferComplete([.. candidates.TakeWhile(backup => Missing(backup) == missing)], path, archive);
         return new RebuildPlan(usable, path.Timeline, missing, last,
         [
             .. UnreplayedWal(archive, request, missing, last),

@@ -15,7 +15,7 @@ public sealed record RecordBackup(long ExpectedVersion, BackupRun Run) : Command
     {
         w.Int64(ExpectedVersion).Byte((byte)Run.Kind).Byte((byte)Run.Cause).Node(Run.Owner)
             .Byte((byte)Run.Status).Int64(Run.Id).Text(Run.Detail).UInt64(Run.Target.Value).Text(Run.Segment);
-        if (Run.Finding is { } finding) w.Text(finding.Label).Byte((byte)finding.Verdict);
+        if (Run.Finding is { } finding) w.Text(finding.Label).Byte((byte)finding.Verdict).Text(finding.Segment ?? "");
     }
 
     internal static RecordBackup Read(ref WireReader r) => new(r.Int64(),
@@ -25,6 +25,10 @@ public sealed record RecordBackup(long ExpectedVersion, BackupRun Run) : Command
     internal static RecordBackup ReadWithFinding(ref WireReader r)
     {
         RecordBackup command = Read(ref r);
-        return command with { Run = command.Run with { Finding = new(r.Text(), r.Enum<BackupVerdict>()) } };
+        var finding = new BackupFinding(r.Text(), r.Enum<BackupVerdict>())
+        {
+            Segment = r.Text() is { Length: > 0 } segment ? segment : null,
+        };
+        return command with { Run = command.Run with { Finding = finding } };
     }
 }

@@ -71,7 +71,14 @@ public enum BackupVerdict
 /// <summary>The verdict about one backup in the cluster's repository.</summary>
 /// <param name="Label">pgBackRest's name for the backup.</param>
 /// <param name="Verdict">The verdict.</param>
-public sealed record BackupFinding(string Label, BackupVerdict Verdict);
+public sealed record BackupFinding(string Label, BackupVerdict Verdict)
+{
+    /// <summary>The WAL segment at which the recovery has failed; null if the backup itself could not be restored.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] public string? Segment { get; init; }
+
+    /// <summary>Whether this is a failed verification of a backup.</summary>
+    public bool IsFailureOf(string label) => Verdict == BackupVerdict.Unrestorable && Label == label;
+}
 
 /// <summary>A backup or a verification. Only its owner works on it.</summary>
 public sealed record BackupRun(BackupKind Kind, BackupCause Cause, NodeName Owner, BackupStatus Status)

@@ -18,7 +18,7 @@ public static class FindingRules
     /// </summary>
     public static ImmutableArray<BackupFinding>? Add(ImmutableArray<BackupFinding>? findings, BackupFinding finding)
     {
-        ImmutableArray<BackupFinding> known = (findings ?? []).Remove(finding with { Verdict = BackupVerdict.Unrestorable });
+        ImmutableArray<BackupFinding> known = (findings ?? []).RemoveAll(earlier => earlier.IsFailureOf(finding.Label));
         bool isNew = finding.Verdict switch
         {
             BackupVerdict.Complete => LacksFiles(known),

@@ -180,6 +180,35 @@ public sealed class ExpiryRulesTests
         Assert.Equal(stored, DamageRules.Restorable(stored, Backups.Findings));
     }
 
+    [Fact]
+    public void A_failure_in_the_WAL_leaves_the_backup_in_the_window_and_records_the_segment()
+    {
+        const string Segment = "000000010000000000000005";
+        var command = new RecordBackup(Backups.Version, new(BackupKind.Verify, default, new("a"), BackupStatus.Unrestorable)
+        {
+            Finding = new("1F", BackupVerdict.Unrestorable) { Segment = Segment },
+        });
+        cluster.Accept(command);
+        var findings = SnapshotCodec.Decode(SnapshotCodec.Encode(cluster.State)).Backups!.Findings;
+
+        Assert.Equal(stored, DamageRules.Restorable(stored, findings));
+        Assert.Equal([Segment], DamageRules.DamagedSegments(findings));
+        Record(BackupKind.Verify, BackupStatus.Succeeded, "1F", BackupVerdict.Complete);
+        Assert.Empty(DamageRules.DamagedSegments(Backups.Findings));
+    }
+
+    [Theory]
+    [InlineData(1, "1F")]
+    [InlineData(4, "2F")]
+    public void An_older_backup_replaces_an_incomplete_one_only_with_the_WAL_between_them(long firstStored, string chosen)
+    {
+        StoredBackup complete = stored[0] with { FirstSegment = "000000010000000000000002" };
+        StoredBackup incomplete = complete with { Label = "2F", FirstSegment = "000000010000000000000005", MissingFiles = "t" };
+        var archive = new ArchiveInventory("15-1", 1 << 24, new(new SegmentRange(new(1), firstStored, 9)), [], []);
+
+        Assert.Equal(chosen, RecoveryPlanner.PreferComplete([incomplete, complete], new(new(1), []), archive)[0].Label);
+    }
+
     private ExpiryPlan Plan(ExpiryRequest request) => RetentionRules.Plan(cluster.State.Settings.Backup, stored,
         DamageRules.LastGood(stored, Enumerable.Reverse(stored), Backups.Findings), request, DateTimeOffset.UnixEpoch,
         DamageRules.LastGoodBeforeFailure(stored, Enumerable.Reverse(stored), cluster.State));
