@@ -38,7 +38,8 @@ def repository(node: Node) -> dict[str, Any]:
 def read(node: Node, bucket: Bucket, past: Past, retention: int) -> Cost:
     """After a change of the backup settings, the primary computes the whole window, as for backup list."""
     def has_read() -> bool:
-        time.sleep(0.2)
+        # Each request costs the agent processor time too.
+        time.sleep(1)
         return repository(node).get("read_unix_ms", 0) >= since * 1000
 
     since, requests, processor = time.time(), bucket.requests, processor_seconds(node)

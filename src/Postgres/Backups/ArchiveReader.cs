@@ -17,6 +17,9 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
     /// <summary>This many of the newest directories are listed in spite of the cache. A small archive is thus always current.</summary>
     private const int FreshDirectories = 16;
 
+    /// <summary>This many of the newest history files are read although the cluster's own history has their contents.</summary>
+    private const int FreshHistories = 16;
+
     /// <summary>What earlier readings have found.</summary>
     public ArchiveCache Cache { get; init; } = new();
 
@@ -40,7 +43,7 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
         string[] directories = [.. top.Select(static entry => entry.Name)
             .Where(static name => name.Length == 16 && name.All(char.IsAsciiHexDigitUpper)).Order(StringComparer.Ordinal)];
         Dictionary<SegmentRange, DateTimeOffset> times = FilesIn(top);
-        List<RecoveryPath> paths = await ReadPathsAsync(times, directories, cancellation);
+        List<RecoveryPath> paths = await ReadPathsAsync(times, directories, own, cancellation);
 
         bool IsGrowing(string name) => string.CompareOrdinal(name, first[..Math.Min(16, first.Length)]) >= 0;
         HashSet<string> listed = [.. directories.Where(IsGrowing)];
@@ -116,12 +119,15 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
 
     /// <summary>Reads the history files of the timelines after the oldest one that has WAL.</summary>
     private async Task<List<RecoveryPath>> ReadPathsAsync(
-        Dictionary<SegmentRange, DateTimeOffset> files, string[] directories, CancellationToken cancellation)
+        Dictionary<SegmentRange, DateTimeOffset> files, string[] directories, RecoveryPath? own, CancellationToken cancellation)
     {
         SegmentRange[] histories = [.. files.Keys.Where(file => file.First == 0 && directories is [var oldest, ..]
             && string.CompareOrdinal(file.Name(segmentBytes), oldest[..8]) > 0)];
-        List<RecoveryPath> paths = [];
-        foreach (SegmentRange[] some in histories.Chunk(ParallelCalls))
+        // Each file costs a process, and every switchover adds one.
+        SegmentRange[] ancestors = [.. histories.OrderBy(static file => file.Timeline.Value).SkipLast(FreshHistories)
+            .Where(file => own?.Has(file.Timeline) == true)];
+        List<RecoveryPath> paths = [.. ancestors.Select(file => own!.UpTo(file.Timeline))];
+        foreach (SegmentRange[] some in histories.Except(ancestors).Chunk(ParallelCalls))
         {
             RecoveryPath?[] read = await Task.WhenAll(some.Select(file => ReadPathAsync(file.Timeline, files[file], cancellation)));
             paths.AddRange(read.OfType<RecoveryPath>());

@@ -40,6 +40,23 @@ public sealed class ArchiveReaderTests : IDisposable
         Assert.Equal("1:2-29 1:31-49 1:51-189 1:191-200", await ReadAsync(new()));
     }
 
+    [Fact]
+    public async Task The_clusters_own_history_gives_the_same_paths_as_the_archived_files()
+    {
+        Write($"archive/main/15-1/0000000100000000/000000010000000000000001-{new string('0', 40)}.lz4", "WAL");
+        // Timeline 3 is no ancestor of the later ones.
+        static string History(int timeline) => string.Concat(Enumerable.Range(1, timeline - 1).Where(static parent => parent != 3)
+            .Select(static parent => $"{parent}\t{parent}/A0\tno recovery target specified\n"));
+        foreach (int timeline in Enumerable.Range(2, 24)) Write($"archive/main/15-1/{timeline:X8}.history", History(timeline));
+        ArchiveInventory read = await new ArchiveReader(tool, "15-1", SegmentBytes).ReadAsync(default);
+
+        ArchiveInventory derived = await new ArchiveReader(tool, "15-1", SegmentBytes)
+            .ReadAsync("", withOlder: true, read.Paths[new(25)], default);
+
+        Assert.Equal(24, derived.Paths.Count);
+        Assert.All(read.Paths, path => Assert.Equal(path.Value.Branches.ToArray(), derived.Paths[path.Key].Branches.ToArray()));
+    }
+
     [Theory]
     [InlineData(4)]
     [InlineData(20)]
