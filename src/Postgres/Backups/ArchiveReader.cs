@@ -47,7 +47,7 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
 
         bool IsGrowing(string name) => string.CompareOrdinal(name, first[..Math.Min(16, first.Length)]) >= 0;
         HashSet<string> listed = [.. directories.Where(IsGrowing)];
-        if (paths.Append(own).Any(static path => path?.Branches.Any(static branch => branch.Kind == BranchKind.Rebuild) == true))
+        if (paths.Append(own).Any(static path => path?.LastRebuild is not null))
             listed.UnionWith(directories.GroupBy(static name => name[..8]).Select(static names => names.Last()));
         Dictionary<string, WalDirectory> found = [];
         if (withOlder)

@@ -15,6 +15,7 @@ public static partial class HistoryMarks
 {
     // PostgreSQL reads at most 1023 characters of a line.
     private const int MostEnds = 16;
+    private const string AbandonsText = "; abandons timeline ", AcceptedText = "; accepted at ";
     private const string TimeFormat = "yyyy-MM-dd HH:mm:ss.fff 'UTC'";
 
     /// <summary>Reads the history of a timeline from a data directory. Null if the file is missing or damaged.</summary>
@@ -32,33 +33,51 @@ public static partial class HistoryMarks
 
     /// <summary>Marks the timeline of a stopped server as a rebuild from an archive.</summary>
     public static void MarkRebuild(string dataDir, TimelineId timeline, ArchiveInventory archive, DateTimeOffset now) =>
-        ChangeReason(dataDir, timeline, _ => $"rebuilt at {Format(now)} from an archive that ended with "
-            + string.Join(' ', archive.Ends.TakeLast(MostEnds).Select(end => end.Name(archive.SegmentBytes))));
+        ChangeReason(dataDir, timeline, _ => RebuildMark(now, archive.Ends, archive.SegmentBytes));
 
     /// <summary>
     /// Records when a restored copy replaced the cluster's data. A repeated call replaces the time. The planner can do
     /// without this mark, so a missing file does not stop the exchange of the data.
     /// </summary>
-    internal static void MarkAccepted(string dataDir, TimelineId timeline, DateTimeOffset now)
+    internal static void MarkAccepted(
+        string dataDir, TimelineId timeline, TimelineHistory? replaced, int segmentBytes, DateTimeOffset now)
     {
-        if (ReadLocal(dataDir, timeline) is not { Ancestors.IsEmpty: false }) return;
-        ChangeReason(dataDir, timeline, reason => $"{reason.Split("; accepted at ")[0]}; accepted at {Format(now)}");
+        if (ReadLocal(dataDir, timeline) is not { Ancestors: [.., var parent] } history) return;
+        ClusterRebuild? kept = PathOf(history, segmentBytes).UpTo(parent.Timeline).LastRebuild;
+        // Without this mark, the timelines since that rebuild would look like those of a second cluster.
+        string abandoned = replaced is not null && PathOf(replaced, segmentBytes).LastRebuild is { Began: { } began } last
+            && !(kept?.Child >= last.Child)
+            ? $"{AbandonsText}{last.Child}, {RebuildMark(began, last.ArchiveEnds.Ranges, segmentBytes)}"
+            : "";
+        ChangeReason(dataDir, timeline, reason =>
+            reason.Split([AbandonsText, AcceptedText], StringSplitOptions.None)[0] + abandoned + AcceptedText + Format(now));
     }
+
+    private static string RebuildMark(DateTimeOffset time, IEnumerable<SegmentRange> ends, int segmentBytes) =>
+        $"rebuilt at {Format(time)} from an archive that ended with "
+            + string.Join(' ', ends.TakeLast(MostEnds).Select(end => end.Name(segmentBytes)));
 
     private static TimelineBranch BranchOf(TimelineSwitch left, TimelineId child, int segmentBytes)
     {
         Match mark = Mark().Match(left.Reason);
-        CaptureCollection ends = mark.Groups["end"].Captures;
-        BranchKind kind = ends.Count > 0 ? BranchKind.Rebuild
+        BranchKind kind = mark.Groups["end"].Success ? BranchKind.Rebuild
             : left.Reason == RecoveryPlan.PromotionReason ? BranchKind.Promotion
             : BranchKind.Restore;
         return new(new(left.Timeline, left.SwitchPoint), child, kind)
         {
-            Began = DateTimeOffset.TryParseExact(mark.Groups["time"].Value, TimeFormat, CultureInfo.InvariantCulture,
-                DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time : null,
-            ArchiveEnds = new(ends.Select(end => SegmentRange.Parse(end.Value, segmentBytes)!)),
+            Began = TimeOf(mark),
+            Rebuild = kind == BranchKind.Rebuild ? RebuildOf(mark, child)
+                : Abandons().Match(left.Reason) is { Success: true, Groups: var parts }
+                ? RebuildOf(Mark().Match(parts["mark"].Value), new(uint.Parse(parts["timeline"].Value)))
+                : null,
         };
+
+        ClusterRebuild RebuildOf(Match match, TimelineId first) => new(first, TimeOf(match),
+            new(match.Groups["end"].Captures.Select(end => SegmentRange.Parse(end.Value, segmentBytes)!)));
     }
+
+    private static DateTimeOffset? TimeOf(Match mark) => DateTimeOffset.TryParseExact(mark.Groups["time"].Value,
+        TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time : null;
 
     private static void ChangeReason(string dataDir, TimelineId timeline, Func<string, string> change)
     {
@@ -75,4 +94,7 @@ public static partial class HistoryMarks
 
     [GeneratedRegex("(?:^rebuilt|; accepted) at (?<time>[-0-9 :.]+ UTC)(?: from an archive that ended with(?: (?<end>[0-9A-F]{24}))+)?$")]
     private static partial Regex Mark();
+
+    [GeneratedRegex(AbandonsText + "(?<timeline>[1-9][0-9]{0,8}), (?<mark>rebuilt at [^;]+)" + AcceptedText)]
+    private static partial Regex Abandons();
 }

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
@@ -251,7 +252,9 @@ public sealed partial class RestoredCopy(PostgresSettings settings, string? scra
         foreach (string file in Directory.EnumerateFiles(inUse).Where(IsOfNode)) DurableFile.Copy(file, Path.Combine(DataDir, Path.GetFileName(file)));
         mark.Write(DataDir);
         // A later rebuild must know whether a target time lies on the old or on the new timeline.
-        HistoryMarks.MarkAccepted(DataDir, DataDirectory.NewestWal(DataDir), DateTimeOffset.UtcNow);
+        HistoryMarks.MarkAccepted(DataDir, DataDirectory.NewestWal(DataDir),
+            replaced: HistoryMarks.ReadLocal(inUse, mark.TimelineBefore),
+            (int)ParameterTranslation.SegmentBytesOf(DataDir), DateTimeOffset.UtcNow);
         // Its timeline began while it archived nothing, and no later recovery finds its way without the history of its timeline.
         string waiting = Path.Combine(DataDir, "pg_wal", "archive_status"), archives = Path.Combine(inUse, "pg_wal", "archive_status");
         Directory.CreateDirectory(waiting);

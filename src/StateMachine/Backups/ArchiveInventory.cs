@@ -28,10 +28,26 @@ public sealed record ArchiveInventory(string Id, int SegmentBytes, WalSet Segmen
     /// <summary>The path to a timeline. Without a history file, the path has no ancestors.</summary>
     public RecoveryPath PathTo(TimelineId timeline) => Paths.GetValueOrDefault(timeline) ?? new(timeline, []);
 
+    /// <summary>The rebuilds of the cluster with a path, except those of the cluster with another path.</summary>
+    public ClusterRebuild[] RebuildsOnlyOf(RecoveryPath path, RecoveryPath other) =>
+        [.. RebuildsOf(path).ExceptBy(RebuildsOf(other).Select(static one => one.Child), static one => one.Child)];
+
+    /// <summary>Whether a cluster has had every rebuild of another path. If not, that path belongs to a copy.</summary>
+    public bool HasRebuildsOf(RecoveryPath path, RecoveryPath other) => RebuildsOnlyOf(other, path) is [];
+
     /// <summary>When a file was archived, if that is known. Copying a repository can change this time.</summary>
     public DateTimeOffset? TimeOf(SegmentRange file) => ArchivedAt.TryGetValue(file, out DateTimeOffset time) ? time : null;
 
     /// <summary>The name of a segment with its time, for messages.</summary>
     public string Describe(SegmentRange segment) =>
         segment.Name(SegmentBytes) + (TimeOf(segment) is { } time ? $", archived at {TimeText.Utc(time)}" : "");
+
+    /// <summary>A restore records only the last rebuild that it abandons. The path to that one has the others.</summary>
+    private IEnumerable<ClusterRebuild> RebuildsOf(RecoveryPath path) =>
+        path.Branches.SelectMany(branch => branch.Rebuild switch
+        {
+            null => [],
+            var abandoned when abandoned.Child < branch.Child => RebuildsOf(PathTo(abandoned.Child)).Append(abandoned),
+            var own => [own],
+        });
 }

@@ -24,9 +24,16 @@ public sealed record TimelineBranch(TimelineFork Fork, TimelineId Child, BranchK
     /// <summary>When the new timeline came into use, if the history file records the time.</summary>
     public DateTimeOffset? Began { get; init; }
 
-    /// <summary>For a rebuild: the last segments of the newest timelines that the archive had at that time.</summary>
-    public WalSet ArchiveEnds { get; init; }
+    /// <summary>The rebuild that began the timeline. For a restore to a time before a rebuild, that rebuild.</summary>
+    public ClusterRebuild? Rebuild { get; init; }
+}
 
+/// <summary>The creation of a cluster from a repository.</summary>
+/// <param name="Child">The first timeline of the new cluster.</param>
+/// <param name="Began">The time of the rebuild.</param>
+/// <param name="ArchiveEnds">The last segments of the newest timelines that the archive had at that time.</param>
+public sealed record ClusterRebuild(TimelineId Child, DateTimeOffset? Began, WalSet ArchiveEnds)
+{
     /// <summary>Whether the archive had this segment before the rebuild, so that the operator chose to leave it out.</summary>
     public bool HasSeen(SegmentRange segment) => ArchiveEnds.Ranges is [var oldest, ..]
         && (segment.Timeline < oldest.Timeline
@@ -41,18 +48,14 @@ public sealed record RecoveryPath(TimelineId Timeline, ImmutableArray<TimelineBr
     /// <summary>The ancestors with their switch points.</summary>
     public IEnumerable<TimelineFork> Forks => Branches.Select(static branch => branch.Fork);
 
-    /// <summary>The branch at which the cluster was last built from a repository, or null.</summary>
-    public TimelineBranch? LastRebuild => Branches.LastOrDefault(static branch => branch.Kind == BranchKind.Rebuild);
+    /// <summary>When the cluster was last built from a repository, or null.</summary>
+    public ClusterRebuild? LastRebuild => Branches.LastOrDefault(static branch => branch.Rebuild is not null)?.Rebuild;
 
     /// <summary>Whether a timeline is the last timeline or one of its ancestors.</summary>
     public bool Has(TimelineId timeline) => timeline == Timeline || Forks.Any(fork => fork.Timeline == timeline);
 
     /// <summary>The path to an ancestor.</summary>
     public RecoveryPath UpTo(TimelineId ancestor) => new(ancestor, [.. Branches.Where(branch => branch.Child <= ancestor)]);
-
-    /// <summary>Whether this path has every rebuild of another path. Otherwise, the other path belongs to a copy.</summary>
-    public bool HasRebuildsOf(RecoveryPath other) =>
-        other.Branches.All(branch => branch.Kind != BranchKind.Rebuild || Has(branch.Child));
 
     /// <summary>
     /// Whether a backup becomes consistent on this path. A restore can leave a timeline at a position before the

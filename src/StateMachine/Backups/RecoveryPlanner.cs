@@ -78,7 +78,7 @@ public static class RecoveryPlanner
             return ambiguous;
         RecoveryPath? path = paths.FirstOrDefault(one => request.Timeline is { } chosen
             ? one.Timeline == chosen
-            : paths[0].HasRebuildsOf(one) && WasInUse(one, backups, archive, request));
+            : archive.HasRebuildsOf(paths[0], one) && WasInUse(one, backups, archive, request));
         if (path is null)
         {
             return new RecoveryRefusal(RecoveryObstacle.NoWal, paths.Length == 0

@@ -27,7 +27,7 @@ public static class RecoveryWindow
     {
         RecoveryPath[] known =
         [
-            .. archive.Paths.Values.Where(current.HasRebuildsOf),
+            .. archive.Paths.Values.Where(other => archive.HasRebuildsOf(current, other)),
             .. current.Forks.Select(fork => current.UpTo(fork.Timeline)),
         ];
         DateTimeOffset end = DateTimeOffset.MaxValue;

@@ -22,8 +22,7 @@ public static class RivalRules
             select own.Child;
         IEnumerable<TimelineId> concurrent =
             from split in UnexplainedSplits(archive, path)
-            where split.Last.Timeline > path.Timeline
-                || split.Own.Concat(split.Other).Any(static branch => branch.Kind == BranchKind.Rebuild)
+            where split.Last.Timeline > path.Timeline || split.HasOtherRebuilds
             select split.Last.Timeline;
         return reused.Union(concurrent).Order();
     }
@@ -34,7 +33,7 @@ public static class RivalRules
     /// </summary>
     public static IEnumerable<TimelineId> Suspected(ArchiveInventory archive, RecoveryPath path) =>
         from split in UnexplainedSplits(archive, path)
-        where split.Own is [var first, ..]
+        where split.FirstOwn is { } first
             && archive.TimeOf(split.Last) - archive.TimeOf(SegmentRange.Of(first.Child, 0)) > LongestOverlap
         select split.Last.Timeline;
 
@@ -45,12 +44,15 @@ public static class RivalRules
         foreach (SegmentRange last in archive.Ends.Where(last => !followed.Contains(last)))
         {
             RecoveryPath other = path.Has(last.Timeline) ? path.UpTo(last.Timeline) : archive.PathTo(last.Timeline);
-            TimelineBranch[] own = [.. path.Branches.Where(branch => !other.Has(branch.Child))];
-            if (!own.Any(branch => branch.HasSeen(last)))
-                yield return new(last, own, [.. other.Branches.Where(branch => !path.Has(branch.Child))]);
+            ClusterRebuild[] own = archive.RebuildsOnlyOf(path, other);
+            if (own.Any(rebuild => rebuild.HasSeen(last))) continue;
+            yield return new(last, path.Branches.FirstOrDefault(branch => !other.Has(branch.Child)),
+                HasOtherRebuilds: own.Length > 0 || !archive.HasRebuildsOf(path, other));
         }
     }
 
-    /// <summary>The last segment of another timeline, and the branches that only one of the two paths takes.</summary>
-    private sealed record Split(SegmentRange Last, TimelineBranch[] Own, TimelineBranch[] Other);
+    /// <param name="Last">The last segment of another timeline.</param>
+    /// <param name="FirstOwn">The first branch that the path to that timeline does not take.</param>
+    /// <param name="HasOtherRebuilds">Whether the two paths differ in their rebuilds.</param>
+    private sealed record Split(SegmentRange Last, TimelineBranch? FirstOwn, bool HasOtherRebuilds);
 }

@@ -193,6 +193,26 @@ public sealed class RecoveryPlannerTests
     }
 
     [Fact]
+    public void A_restore_to_a_time_before_two_rebuilds_keeps_their_timelines_as_its_own()
+    {
+        Branch(2, parent: 1, segment: 10, minute: 11, Rebuilt(11));
+        Wal(2, 10, 12, 15);
+        string second = Rebuilt(16);
+        Branch(3, parent: 2, segment: 13, minute: 16, second);
+        Wal(3, 13, 14, 20);
+        Branch(4, parent: 1, segment: 5, minute: 21, Accepted(21).Replace(";", $"; abandons timeline 3, {second};"));
+        Wal(4, 5, 6, 30);
+
+        Assert.Equal(("", "01:01-09:59 11:00-14:59 16:00-19:59 21:00-29:59"), (RivalsOf(4), WindowOf(4)));
+        Assert.Equal(("F1 on 2", "F1 on 3", "F1 on 4"), (Plan(new(At(12))), Plan(new(At(17))), Plan()));
+        Assert.True(RetentionRules.HasInherited(backups, archive.PathTo(new(4)), "15-1"));
+
+        // The original was not lost after all.
+        Wal(1, 10, 11, 31);
+        Assert.Equal("1", RivalsOf(4));
+    }
+
+    [Fact]
     public void Backups_of_the_original_are_inherited_also_after_a_major_upgrade_of_the_copy()
     {
         Branch(2, parent: 1, segment: 10, minute: 11, Rebuilt(11));

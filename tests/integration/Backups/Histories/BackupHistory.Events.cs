@@ -8,9 +8,15 @@ internal sealed partial class BackupHistory
 {
     private const string Database = "doomed";
 
-    /// <summary>The expiry leaves the backup that has failed its verification as the oldest one.</summary>
+    /// <summary>
+    /// The expiry leaves the backup that has failed its verification as the oldest one. The restore goes back to a time
+    /// before the rebuild.
+    /// </summary>
     private HistoryEvent[] ShortEvents() =>
-        [new(FailOverAsync), new(FailVerificationAsync, BeginsPeriod: true), new(KeepTwoAsync)];
+    [
+        new(FailOverAsync), new(FailVerificationAsync, BeginsPeriod: true), new(KeepTwoAsync),
+        new(RebuildAsync, BeginsPeriod: true), new(RestoreFirstTimeAsync, BeginsPeriod: true),
+    ];
 
     private HistoryEvent[] DrawEvents()
     {
@@ -97,10 +103,14 @@ internal sealed partial class BackupHistory
         rows.Dropped(sentMs, Database);
     }
 
-    private async Task RestoreAsync()
+    private Task RestoreAsync() => RestoreAsync(DrawTarget);
+
+    private Task RestoreFirstTimeAsync() => RestoreAsync(FirstTarget);
+
+    private async Task RestoreAsync(Func<long> chooseTarget)
     {
         await recoveries.ReadWindowAsync(primary);
-        long target = DrawTarget();
+        long target = chooseTarget();
         Note($"restore to {RowHistory.Text(target)}");
         await cluster.MustAsync("restore", "-c", primary.File, "--to", RowHistory.Text(target), "--force");
         await WriteAsync();
@@ -124,7 +134,8 @@ internal sealed partial class BackupHistory
         (primary, standby, witness) = (cluster["c"], cluster["d"], cluster["x"]);
         await recoveries.RebuildAsync(primary, RowHistory.NowMs, "--production");
         await CompleteClusterAsync("--force");
-        expiries.IsShared = true;
+        // The results of verifications were in the lost Raft log.
+        (expiries.IsShared, expiries.Held) = (true, null);
         await expiries.BackedUpAsync();
     }
 
@@ -177,6 +188,7 @@ internal sealed partial class BackupHistory
             string lost = segments[(int)(place * segments.Length)];
             Note($"{lost} is lost");
             await repository.DeleteAsync(lost);
+            expiries.LacksWal = true;
         }
         ListedBackup backup = await BackUpAsync(isFull: false);
         if (losesWal)
@@ -191,13 +203,13 @@ internal sealed partial class BackupHistory
 
     private async Task FailVerificationAsync()
     {
-        ListedBackup backup = await BackUpAsync(isFull: true);
+        ListedBackup lastGood = expiries.Backups[^1], backup = await BackUpAsync(isFull: true);
         Note($"a bit flips in {backup.Label}");
         await repository.DamageAsync(backup.Label, random.NextDouble());
         long damagedMs = RowHistory.NowMs;
         await WriteAsync();
         await cluster.RefusedAsync("failed", "backup", "verify", "-c", primary.File);
-        recoveries.Unrestorable = backup.Label;
+        (recoveries.Unrestorable, expiries.Held) = (backup.Label, lastGood);
         await AwaitExtraBackupAsync(damagedMs);
     }
 }
