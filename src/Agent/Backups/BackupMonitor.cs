@@ -121,10 +121,10 @@ public sealed class BackupMonitor(
         if (survey.Rivals.IsEmpty && survey.DescribeInherited(policy) is { } inherited
             && stored.Count(static backup => backup.IsFull) > RetentionRules.Configured(policy, stored, now))
             problems.Add(new(ProblemCodes.BackupInherited, $"no backup expires, because {inherited}"));
-        ImmutableArray<BackupFinding>? findings = State.Backups?.Findings;
+        string[] unrestorable = DamageRules.Unrestorable(stored, State.Backups?.Findings);
         IReadOnlyList<RecoveryInterval> found = await windows.ReadAsync(
-            settings, survey with { Archive = survey.Archive?.Without(DamageRules.DamagedSegments(findings)) },
-            readsAllWal ? DamageRules.Restorable(survey.Present, findings) : survey.Own.Take(1), cancellation);
+            settings, survey with { Archive = survey.Archive?.Without(unrestorable) },
+            readsAllWal ? DamageRules.Restorable(survey.Present, unrestorable) : survey.Own.Take(1), cancellation);
         lock (publishing)
         {
             IReadOnlyList<RecoveryInterval>? window = readsAllWal ? found : Extend(Status, survey, found);

@@ -52,8 +52,8 @@ internal sealed partial class BackupWork(ConfigurationStore configuration, Repli
 
     private async Task<BackupRun> TakeAsync(BackupRun run, BackupJob job, BackupRepository? repository, CancellationToken cancellation)
     {
-        TakenBackup? taken = await job.TakeAsync(
-            run, State.Config.Json, tool => monitor.SurveyAsync(tool, SurveyDepth.Newest, cancellation), cancellation);
+        TakenBackup? taken = await job.TakeAsync(run, State.Config.Json, State.Backups?.Findings,
+            tool => monitor.SurveyAsync(tool, SurveyDepth.Newest, cancellation), cancellation);
         if (taken is null) return run with { Status = BackupStatus.Succeeded, Detail = "" };
         job.Begin("expiring old backups");
         string expiry = await ExpireAsync(new(repository!) { Limit = job.LimitOf("pgBackRest") }, taken.Finding, cancellation);

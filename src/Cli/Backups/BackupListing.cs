@@ -68,7 +68,9 @@ internal static class BackupListing
         PrintBackups(repository, terminal.Output);
         if (path is null) return;
         terminal.Output.WriteLine("Recovery window:");
-        foreach ((DateTimeOffset start, DateTimeOffset limit, WalSet wal) in RecoveryWindow.Replayable(present, archive, path))
+        string[] unrestorable = DamageRules.Unrestorable(contents.Backups, null);
+        foreach ((DateTimeOffset start, DateTimeOffset limit, WalSet wal) in
+            RecoveryWindow.Replayable(DamageRules.Restorable(present, unrestorable), archive.Without(unrestorable), path))
         {
             if (start >= limit) continue;
             SegmentRange last = SegmentRange.Of(wal.Ranges[^1].Timeline, wal.Ranges[^1].End - 1);

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Postgres.Configuration;
@@ -38,10 +39,11 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     /// <summary>Takes a backup. The result is null if the user's command has taken it.</summary>
     /// <param name="run">The run.</param>
     /// <param name="configJson">The dynamic configuration, which the backup records.</param>
+    /// <param name="findings">The findings of earlier runs. The backup records the failed verifications.</param>
     /// <param name="survey">Reads the repository, and reports its problems.</param>
     /// <param name="cancellation">Kills the work.</param>
-    public async Task<TakenBackup?> TakeAsync(
-        BackupRun run, string configJson, Func<PgBackRest, Task<RepositorySurvey>> survey, CancellationToken cancellation)
+    public async Task<TakenBackup?> TakeAsync(BackupRun run, string configJson, ImmutableArray<BackupFinding>? findings,
+        Func<PgBackRest, Task<RepositorySurvey>> survey, CancellationToken cancellation)
     {
         using var login = new ToolLogin(settings, purpose: "backup");
         PostgresAddress address = LocalServer.RunningAddress(settings, settings.Superuser);
@@ -82,6 +84,9 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
             .. files.Damage is { } missing ? (string[])[$"--annotation={RepositoryContents.MissingKey}={Encode(missing)}"] : [],
             .. before.Path.LastRebuild?.Began is { } rebuilt
                 ? (string[])[$"--annotation={RepositoryContents.RebuiltKey}={rebuilt.ToUnixTimeSeconds()}"]
+                : [],
+            .. DamageRules.Unrestorable(before.Contents.Backups, findings) is [_, ..] damaged
+                ? (string[])[$"--annotation={RepositoryContents.UnrestorableKey}={string.Join(',', damaged)}"]
                 : [],
             "--log-level-console=detail", "backup",
         ]);

@@ -14,6 +14,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
 {
     internal const string ConfigurationKey = "patroni-raft-config", SegmentKey = "patroni-raft-segment-size", ExtraKey = "patroni-raft-extra";
     internal const string MemberKey = "patroni-raft-member", RebuiltKey = "patroni-raft-rebuilt", MissingKey = "patroni-raft-missing";
+    internal const string UnrestorableKey = "patroni-raft-unrestorable";
     private const int Unreadable = 99, UsualSegmentBytes = 1 << 24;
 
     /// <summary>False if pgBackRest reports that no process on this host holds the backup lock.</summary>
@@ -77,6 +78,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
             IsExtra = Note(ExtraKey) is not null,
             Member = Note(MemberKey),
             MissingFiles = EncodedNote(MissingKey),
+            Unrestorable = Note(UnrestorableKey)?.Split(',') ?? [],
             ClusterRebuilt = uint.TryParse(Note(RebuiltKey), out uint seconds) ? DateTimeOffset.FromUnixTimeSeconds(seconds) : null,
             DamagedFiles = backup.TryGetProperty("error-list", out JsonElement files) && files.ValueKind == JsonValueKind.Array
                 ? [.. files.EnumerateArray().Select(static file => file.GetString()!)]

@@ -67,10 +67,26 @@ public static class DamageRules
         return LastGood([.. present.Where(IsEarlier)], own.Where(IsEarlier), backups.Findings, canRestore);
     }
 
-    /// <summary>Leaves out the backups whose files a verification could not restore, and the backups that need those.</summary>
-    public static IEnumerable<StoredBackup> Restorable(IEnumerable<StoredBackup> backups, ImmutableArray<BackupFinding>? findings) =>
-        backups.Where(backup => !backup.References.Append(backup.Label)
-            .Any(label => findings?.Any(finding => finding.IsFailureOf(label) && finding.Segment is null) == true));
+    /// <summary>
+    /// The labels of the backups and the names of the WAL segments that verifications could not restore. Each backup
+    /// records this list, because a rebuilt cluster lacks the findings of the lost Raft log.
+    /// </summary>
+    /// <param name="backups">All stored backups, oldest first.</param>
+    /// <param name="findings">The findings of the runs.</param>
+    public static string[] Unrestorable(IReadOnlyList<StoredBackup> backups, ImmutableArray<BackupFinding>? findings)
+    {
+        IEnumerable<string> found = from finding in findings ?? []
+                                    where finding.Verdict == BackupVerdict.Unrestorable
+                                    select finding.Segment ?? finding.Label;
+        return [.. found.Union(backups is [.., var newest] ? newest.Unrestorable : []).Where(IsStored)];
+
+        bool IsStored(string name) => backups.Any(backup => backup.Label == name
+            || (name.Length == backup.FirstSegment.Length && string.CompareOrdinal(backup.FirstSegment, name) <= 0));
+    }
+
+    /// <summary>Leaves out the <see cref="Unrestorable"/> backups, and the backups that need those.</summary>
+    public static IEnumerable<StoredBackup> Restorable(IEnumerable<StoredBackup> backups, string[] unrestorable) =>
+        backups.Where(backup => !backup.References.Append(backup.Label).Any(unrestorable.Contains));
 
     /// <summary>The WAL segments that a verification could not replay. They end the recovery from any earlier backup too.</summary>
     public static string[] DamagedSegments(ImmutableArray<BackupFinding>? findings) =>

@@ -49,6 +49,9 @@ public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Majo
     /// <summary>The relation files that the primary lacked when the backup began, for messages; null if none are known.</summary>
     public string? MissingFiles { get; init; }
 
+    /// <summary>The result of <see cref="DamageRules.Unrestorable"/> when the backup began.</summary>
+    public IReadOnlyList<string> Unrestorable { get; init; } = [];
+
     /// <summary>The known damage of the data in the backup, as the predicate of a sentence; or null.</summary>
     public string? Damage => MissingFiles is not null ? $"lacks {MissingFiles}" : HasPageErrors ? "has pages with invalid checksums" : null;
 

@@ -174,10 +174,20 @@ public sealed class ExpiryRulesTests
         Take("2F");
         Record(BackupKind.Verify, BackupStatus.Unrestorable, "2F", BackupVerdict.Unrestorable);
         stored.Add(stored[1] with { Label = "2F_3D", IsFull = false, References = ["2F"] });
-        Assert.Equal([stored[0]], DamageRules.Restorable(stored, Backups.Findings));
+        Assert.Equal([stored[0]], DamageRules.Restorable(stored, DamageRules.Unrestorable(stored, Backups.Findings)));
 
         Record(BackupKind.Verify, BackupStatus.Succeeded, "2F", BackupVerdict.Complete);
-        Assert.Equal(stored, DamageRules.Restorable(stored, Backups.Findings));
+        Assert.Empty(DamageRules.Unrestorable(stored, Backups.Findings));
+    }
+
+    [Fact]
+    public void The_newest_backup_tells_a_rebuilt_cluster_which_stored_files_are_damaged()
+    {
+        const string Expired = "000000010000000000000003", Needed = "000000010000000000000005";
+        StoredBackup first = stored[0] with { FirstSegment = "000000010000000000000004" };
+
+        Assert.Equal([first.Label, Needed], DamageRules.Unrestorable(
+            [first, first with { Label = "2F", Unrestorable = ["0F", first.Label, Expired, Needed] }], null));
     }
 
     [Fact]
@@ -191,7 +201,7 @@ public sealed class ExpiryRulesTests
         cluster.Accept(command);
         var findings = SnapshotCodec.Decode(SnapshotCodec.Encode(cluster.State)).Backups!.Findings;
 
-        Assert.Equal(stored, DamageRules.Restorable(stored, findings));
+        Assert.Equal(stored, DamageRules.Restorable(stored, DamageRules.Unrestorable(stored, findings)));
         Assert.Equal([Segment], DamageRules.DamagedSegments(findings));
         Record(BackupKind.Verify, BackupStatus.Succeeded, "1F", BackupVerdict.Complete);
         Assert.Empty(DamageRules.DamagedSegments(Backups.Findings));

@@ -9,8 +9,8 @@ internal sealed partial class BackupHistory
     private const string Database = "doomed";
 
     /// <summary>
-    /// The expiry leaves the backup that has failed its verification as the oldest one. The restore goes back to a time
-    /// before the rebuild.
+    /// The expiry leaves the backup that has failed its verification as the oldest one, and the rebuilt cluster must
+    /// know of that failure. The restore goes back to a time before the rebuild.
     /// </summary>
     private HistoryEvent[] ShortEvents() =>
     [
@@ -134,8 +134,7 @@ internal sealed partial class BackupHistory
         (primary, standby, witness) = (cluster["c"], cluster["d"], cluster["x"]);
         await recoveries.RebuildAsync(primary, RowHistory.NowMs, "--production");
         await CompleteClusterAsync("--force");
-        // The results of verifications were in the lost Raft log.
-        (expiries.IsShared, expiries.Held) = (true, null);
+        expiries.IsShared = true;
         await expiries.BackedUpAsync();
     }
 
@@ -188,7 +187,6 @@ internal sealed partial class BackupHistory
             string lost = segments[(int)(place * segments.Length)];
             Note($"{lost} is lost");
             await repository.DeleteAsync(lost);
-            expiries.LacksWal = true;
         }
         ListedBackup backup = await BackUpAsync(isFull: false);
         if (losesWal)
@@ -203,13 +201,13 @@ internal sealed partial class BackupHistory
 
     private async Task FailVerificationAsync()
     {
-        ListedBackup lastGood = expiries.Backups[^1], backup = await BackUpAsync(isFull: true);
+        ListedBackup backup = await BackUpAsync(isFull: true);
         Note($"a bit flips in {backup.Label}");
         await repository.DamageAsync(backup.Label, random.NextDouble());
         long damagedMs = RowHistory.NowMs;
         await WriteAsync();
         await cluster.RefusedAsync("failed", "backup", "verify", "-c", primary.File);
-        (recoveries.Unrestorable, expiries.Held) = (backup.Label, lastGood);
+        recoveries.Unrestorable = backup.Label;
         await AwaitExtraBackupAsync(damagedMs);
     }
 }

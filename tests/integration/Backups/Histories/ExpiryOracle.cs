@@ -17,12 +17,6 @@ internal sealed class ExpiryOracle(HistoryRepository repository)
     /// <summary>Whether the repository has backups of another cluster, so that nothing may expire.</summary>
     public bool IsShared { get; set; }
 
-    /// <summary>The last backup before a failed verification. Only the operator may let it expire.</summary>
-    public ListedBackup? Held { get; set; }
-
-    /// <summary>Whether a segment is lost, so that <see cref="Held"/> may be no good backup.</summary>
-    public bool LacksWal { get; set; }
-
     /// <summary>Whether a backup has expired since the last call of <see cref="CheckUnchangedAsync"/>.</summary>
     public bool HasExpired { get; private set; }
 
@@ -45,10 +39,7 @@ internal sealed class ExpiryOracle(HistoryRepository repository)
             (isExtra ? extra : requested).Add(added.Label);
         }
         if (IsShared) return added;
-        if (before.Contains(Held) && !LacksWal) Assert.Contains(Held, Backups);
-        // Backups expire in order, so a held backup keeps all later ones.
-        if (!Backups.Contains(Held))
-            Assert.InRange(Backups.Count(backup => requested.Contains(backup.Label)), 0, Retention);
+        Assert.InRange(Backups.Count(backup => requested.Contains(backup.Label)), 0, Retention);
         Assert.InRange(Backups.Count(MayCount), Math.Min(Retention, before.Append(added).Count(MayCount)), int.MaxValue);
         return added;
 

@@ -38,7 +38,7 @@ internal sealed class HistoryRepository(SetupCluster cluster, string location, p
                select new ListedBackup(
                    (string)backup["label"]!, 1000 * (long)backup["timestamp"]!["stop"]!, (string)backup["archive"]!["start"]!),
         ];
-        Assert.Equal(backups.Select(static backup => backup.Label), await ListAsync("backup/main", "^2.*[FD]$"));
+        Assert.Equal(backups.Select(static backup => backup.Label), await BackupDirectoriesAsync());
         return backups;
     }
 
@@ -64,6 +64,20 @@ internal sealed class HistoryRepository(SetupCluster cluster, string location, p
 
         Task TransferAsync(string command, string direction) => Shell.MustAsync(
             "sh", "-c", $"""pgbackrest --config="$0" --raw {command} "$1" {direction} "$2" """, Configuration, bundle, file);
+    }
+
+    /// <summary>A bucket has only files, but SeaweedFS also lists the prefixes of deleted ones.</summary>
+    private async Task<string[]> BackupDirectoriesAsync()
+    {
+        const string Label = "^2.*[FD]$";
+        if (Path.IsPathRooted(location)) return await ListAsync("backup/main", Label);
+        return
+        [
+            .. JsonNode.Parse(await RunAsync("--recurse", "--output=json", "repo-ls", "backup/main"))!.AsObject()
+                .Where(static entry => (string?)entry.Value!["type"] == "file")
+                .Select(static entry => entry.Key.Split('/')[0])
+                .Where(static name => Regex.IsMatch(name, Label)).Distinct().Order(StringComparer.Ordinal),
+        ];
     }
 
     private async Task<string[]> ListAsync(string directory, string pattern, params string[] arguments) =>
