@@ -11,6 +11,40 @@ namespace Patroni.Raft.IntegrationTests.Backups;
 public sealed class RepositoryRepairTests
 {
     [Fact]
+    public async Task A_new_repository_frees_the_member_that_the_lost_one_has_filled()
+    {
+        using var mounts = new MountNamespace();
+        await SetupCluster.RunAsync(async cluster =>
+        {
+            await mounts.MountMemoryAsync(Directory.CreateDirectory(Path.Combine(cluster.Root, "b-data")).FullName, megabytes: 400);
+            cluster.Prefix = mounts.Prefix;
+            (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+            string lost = Path.Combine(cluster.Root, "lost"), repository = Path.Combine(cluster.Root, "repository");
+            string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
+            await cluster.MustAsync(["join", token, .. b.Options]);
+            await cluster.MustAsync(["join", token, "--witness", .. cluster["w"].WitnessOptions]);
+            await cluster.SetAsync(a, "synchronous_mode=off");
+            await cluster.SetUpAsync(a, "--repo", lost);
+            await a.ArchiveRowAsync();
+
+            Directory.Move(lost, lost + "-gone");
+            await File.WriteAllTextAsync(lost, "");
+            for (int count = 0; count < 400 / 16; count++) await a.SqlAsync("INSERT INTO orders VALUES (2); SELECT pg_switch_wal()");
+            await Wait.UntilAsync("the full disk of b", async () =>
+                (await a.GetAsync("/cluster")).Body.Contains("disk.low") && !await b.StreamsAsync());
+            await b.CrashAsync();
+            b.Start();
+            await Wait.UntilAsync("the agent of b", async () => (await b.GetAsync("/patroni")).Body.Contains("disk."));
+
+            await cluster.BackupAsync(a, "setup", "--repo", repository);
+
+            await Wait.UntilAsync("b to stream again", b.StreamsAsync);
+            Assert.True(File.Exists(BackupSteps.Stored(repository, await a.ArchiveRowAsync())));
+            await Wait.UntilAsync("all rows on b", async () => await b.SqlAsync("SELECT count(*) FROM orders") == "27");
+        });
+    }
+
+    [Fact]
     public Task A_move_new_options_and_an_expiry_need_only_the_running_members() => SetupCluster.RunAsync(async cluster =>
     {
         (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
@@ -33,6 +67,9 @@ public sealed class RepositoryRepairTests
         // With this command, the agent of a stopped server archives the waiting WAL.
         PostgresSettings stopped = AgentSettings.ForPostgres(b.Configuration, DynamicConfiguration.ReadAccepted((await a.GetAsync("/config")).Body));
         Assert.Equal(stopped.Repository!.ArchiveCommand, await ArchiveSettings.ReadAsync(stopped, "archive_command", default));
+        // Until then, the verification would go to b.
+        await Wait.UntilAsync("b to be absent", async () =>
+            (await cluster.MustAsync("list", "-c", a.File)).Output.Contains("absent"));
         await cluster.BackupAsync(a, "verify");
 
         await cluster.BackupAsync(a, "setup", "--repo", repository, "--option", "job-retry=1");

@@ -11,7 +11,7 @@ internal sealed class ProxyMachine(SetupCluster cluster) : IDisposable
     public const string Address = "127.0.0.9";
 
     private static readonly string PoolerRoot = Environment.GetEnvironmentVariable("PGBOUNCER_SERVER") ?? "/";
-    private static readonly string[] Variables =
+    public static readonly string[] Variables =
     [
         $"PATH={PoolerRoot}/usr/sbin:{Environment.GetEnvironmentVariable("PATH")}",
         $"LD_LIBRARY_PATH={PoolerRoot}/usr/lib/x86_64-linux-gnu:{Environment.GetEnvironmentVariable("LD_LIBRARY_PATH")}",

@@ -110,7 +110,10 @@ public sealed class ProxySetupTests
 
     private static async Task CheckPoolsAsync(ProxyMachine proxy, SetupNode primary)
     {
-        Assert.DoesNotContain("max_connections", (await proxy.TryAsync()).Error);
+        string warnings = (await proxy.TryAsync()).Error;
+        Assert.DoesNotContain("max_connections", warnings);
+        Version pooler = Version.Parse((await Shell.MustAsync("env", [.. ProxyMachine.Variables, "pgbouncer", "-V"])).Split()[1]);
+        Assert.Equal(pooler < new Version(1, 21), warnings.Contains("does not support prepared statements"));
         int limit = int.Parse((await primary.SqlAsync("SHOW max_connections"))!);
         await File.AppendAllTextAsync($"{proxy.Directory}/local.ini", $"default_pool_size = {limit}\n");
         Printed warned = await proxy.TryAsync();
