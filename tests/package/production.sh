@@ -145,3 +145,21 @@ test_production() {
   fi
   stop_production_hosts
 }
+
+prepare_debian_13() {
+  rm -rf --one-file-system "$dir"/{host,backups,newer,key,key.pub}
+  debian debian-13 "$host_packages" && prepare_hosts "$base/debian-13.tar" &&
+    grep -x VERSION_CODENAME=trixie "$dir/host/etc/os-release"
+}
+
+# Debian 13 has PostgreSQL 17, so the major upgrade goes to 18. Its systemd needs version 2 of the control groups.
+# shellcheck disable=SC2034 # The called functions read these variables.
+test_debian_13() {
+  local suite=trixie postgres=17 before=$failed
+  local TEST_CASES='package/page/proxy package/page/point-in-time-recovery package/proxied/major-upgrade'
+  local -x SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1
+  held 'the following hosts have Debian 13 with its own packages' prepare_debian_13
+  [ "$failed" = "$before" ] || return
+  test_production
+  test_proxied
+}

@@ -226,9 +226,18 @@ def upgrades(walk):
     walk.section('PostgreSQL minor upgrade', replace={'15.19': version})
 
 
+def drop_unknown_column_options(walk, version):
+    """PostgreSQL 17.12 gives every column an option that 18.6, Debian's latest, cannot restore."""
+    if 'cannot restore the column options' in walk.do(f'patroni-raft upgrade --to {version} --check 2>&1 || true'):
+        for database in ('app', 'postgres'):
+            walk.do(f"psql {database} -c 'UPDATE pg_attribute SET attoptions = NULL WHERE attrelid >= 16384'",
+                    user='postgres')
+
+
 def major_upgrade(walk):
     """The hosts have the next version, and a pgBackRest for it."""
     heading, version = 'PostgreSQL major upgrade', walk.do('ls /usr/lib/postgresql | sort -n | tail -n 1')
+    drop_unknown_column_options(walk, version)
     for block in (0, 1):
         walk.section(heading, block, replace={'--to 17': f'--to {version}'})
     walk.until("patroni-raft backup list -f json | tr -d ' \\n' | grep '\"is_current\":true'")

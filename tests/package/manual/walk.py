@@ -9,6 +9,7 @@ import os
 import sys
 from pathlib import Path
 
+import effects
 import markdown
 from cluster import Cluster, Writer, until
 from pages import PAGES, WALKS
@@ -69,7 +70,8 @@ class Walk(Outline):
     def do(self, command, shown=(), replace=None, **where):
         for placeholder, value in (replace or {}).items():
             command = command.replace(placeholder, value)
-        output = self.cluster.run(command, **where).strip()
+        with effects.checked(self.cluster, command):
+            output = self.cluster.run(command, **where).strip()
         with open(os.environ.get('PACKAGE_TRANSCRIPT', os.devnull), 'a') as transcript:
             print(f'{self.page}$ {command}\n{output}', file=transcript)
         missing = markdown.missing_lines(shown, output)
