@@ -52,7 +52,8 @@ class Past:
 
     def store(self, bucket: Bucket) -> None:
         """Adds the past to a repository that has the cluster's first backup."""
-        archive = "/".join(next(key for key in bucket.keys if key.endswith(".lz4") and "/archive/" in key).split("/")[:4])
+        archived = next(key for key in bucket.keys if key.endswith(".lz4") and "/archive/" in key)
+        archive = "/".join(archived.split("/")[:4])
         for timeline in range(2, self.timelines + 1):
             bucket.put(f"{archive}/{timeline:08X}.history", self.history(timeline).encode(),
                        self.time_of((timeline - 1) * self.per_timeline))
