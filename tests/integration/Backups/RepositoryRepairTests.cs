@@ -1,3 +1,4 @@
+using Npgsql;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.IntegrationTests.Setup;
 using Patroni.Raft.Postgres;
@@ -16,32 +17,42 @@ public sealed class RepositoryRepairTests
         using var mounts = new MountNamespace();
         await SetupCluster.RunAsync(async cluster =>
         {
-            await mounts.MountMemoryAsync(Directory.CreateDirectory(Path.Combine(cluster.Root, "b-data")).FullName, megabytes: 400);
+            await mounts.MountMemoryAsync(Directory.CreateDirectory(Path.Combine(cluster.Root, "a-data")).FullName, megabytes: 400);
             cluster.Prefix = mounts.Prefix;
-            (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+            (SetupNode a, SetupNode b, SetupNode c) = (cluster["a"], cluster["b"], cluster["c"]);
             string lost = Path.Combine(cluster.Root, "lost"), repository = Path.Combine(cluster.Root, "repository");
             string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
-            await cluster.MustAsync(["join", token, .. b.Options]);
-            await cluster.MustAsync(["join", token, "--witness", .. cluster["w"].WitnessOptions]);
-            await cluster.SetAsync(a, "synchronous_mode=off");
+            foreach (SetupNode node in new[] { b, c }) await cluster.MustAsync(["join", token, .. node.Options]);
             await cluster.SetUpAsync(a, "--repo", lost);
             await a.ArchiveRowAsync();
 
             Directory.Move(lost, lost + "-gone");
             await File.WriteAllTextAsync(lost, "");
-            for (int count = 0; count < 400 / 16; count++) await a.SqlAsync("INSERT INTO orders VALUES (2); SELECT pg_switch_wal()");
-            await Wait.UntilAsync("the full disk of b", async () =>
-                (await a.GetAsync("/cluster")).Body.Contains("disk.low") && !await b.StreamsAsync());
-            await b.CrashAsync();
-            b.Start();
-            await Wait.UntilAsync("the agent of b", async () => (await b.GetAsync("/patroni")).Body.Contains("disk."));
+            int acknowledged = 0;
+            await Assert.ThrowsAnyAsync<NpgsqlException>(async () =>
+            {
+                while (acknowledged < 400 / 16)
+                {
+                    await a.SqlAsync("INSERT INTO orders VALUES (2)");
+                    acknowledged++;
+                    await a.SqlAsync("SELECT pg_switch_wal()");
+                    await a.SqlAsync("CHECKPOINT");
+                }
+            });
+            await Wait.UntilAsync("a to wait for the archive", async () => (await a.GetAsync("/patroni")).Body.Contains("disk.wait"));
+            await Wait.UntilAsync("a new primary", async () => await LeadsAsync(b) || await LeadsAsync(c));
+            SetupNode primary = await LeadsAsync(b) ? b : c;
 
-            await cluster.BackupAsync(a, "setup", "--repo", repository);
+            await cluster.BackupAsync(primary, "setup", "--repo", repository);
 
-            await Wait.UntilAsync("b to stream again", b.StreamsAsync);
-            Assert.True(File.Exists(BackupSteps.Stored(repository, await a.ArchiveRowAsync())));
-            await Wait.UntilAsync("all rows on b", async () => await b.SqlAsync("SELECT count(*) FROM orders") == "27");
+            await Wait.UntilAsync("a to stream", a.StreamsAsync);
+            Assert.True(File.Exists(BackupSteps.Stored(repository, await primary.ArchiveRowAsync())));
+            string? rows = await primary.SqlAsync("SELECT count(*) FROM orders");
+            Assert.InRange(int.Parse(rows!), acknowledged + 2, acknowledged + 3);
+            await Wait.UntilAsync("all rows on a", async () => await a.SqlAsync("SELECT count(*) FROM orders") == rows);
         });
+
+        static async Task<bool> LeadsAsync(SetupNode node) => (await node.GetAsync("/primary")).Status == 200;
     }
 
     [Fact]
