@@ -79,15 +79,17 @@ internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
         });
     }
 
-    /// <summary>After the event, every node has all acknowledged rows, and the primary archives.</summary>
+    /// <summary>After the event, every node has all acknowledged rows without a re-clone, and the primary archives.</summary>
     private async Task SurvivesAsync(string name, DriftHost affected)
     {
         DriftHost primary = await cluster.WholeAsync(isGreen: false);
         await primary.RunAsync("app 'TRUNCATE written'");
+        foreach (DriftHost host in cluster.Hosts) await host.RunAsync("remember_data");
         await using var writer = new Writer([cluster.Application], TimeSpan.FromMilliseconds(50));
         await writer.MoreAsync(3);
         if (name == "loss")
         {
+            await primary.RunAsync("diverge");
             await primary.Node.CrashAsync();
             await writer.MoreAsync(3);
             primary.Start();
@@ -105,6 +107,7 @@ internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
         primary = await cluster.WholeAsync(isGreen: false);
         string count = $"SELECT count(*) FROM written WHERE id IN ({string.Join(',', writer.AcknowledgedRows)})";
         foreach (DriftHost host in cluster.Hosts) await host.UntilAsync($"[ $(app '{count}') = {writer.Acknowledged} ]");
+        foreach (DriftHost host in cluster.Hosts) await host.RunAsync("is_not_recloned");
         await primary.UntilAsync($"ls $ROOT/storage/archive/main/*/*/{await primary.Node.ArchiveRowAsync()}-*");
     }
 }

@@ -26,6 +26,17 @@ spool() { sed -n 's/^spool-path=//p' "$RAFT/pgbackrest/pgbackrest.conf"; }
 installed() { find "$HOST" -name "$1"; }
 set_clock_ahead() { printf '%b' "\\0$(printf %o "$1")" 1<>"$HOST/clock"; }
 
+# pg_rewind keeps this file, and a clone replaces it.
+data_identity() { stat -c '%i %w' "$DATA/PG_VERSION"; }
+remember_data() { data_identity >"$HOST/data-identity"; }
+is_not_recloned() { [ "$(data_identity)" = "$(<"$HOST/data-identity")" ]; }
+
+# Writes WAL that no standby receives, so that this primary needs a rewind after its loss.
+diverge() {
+  sql 'SELECT pid FROM pg_stat_replication' | xargs kill -STOP
+  app 'SET synchronous_commit = local; INSERT INTO written VALUES (-1)'
+}
+
 foreign_certificate() {
   (umask 077; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=foreign -keyout - >"$HOST/foreign.pem")
 }
