@@ -63,11 +63,13 @@ public static class SyncPolicy
             if (unable is null && CandidateOf(view, server, member, absentSince) is { } candidate) able.Add(candidate);
             else passedOver?.Add(member.Name, unable ?? WhyNotHeard(view, server, member.Name));
         }
-        if (!able.Exists(static one => one.Position.IsValid && one.Doubt < StandbyPulse.Silent)
-            && LastStandbyRules.KeepsSet(view) && Kept(view) is { IsEmpty: false } kept) return kept;
         SiteChoice sites = SiteChoice.Of(state, view.Self);
         NodeName? successor = SwitchoverPlanner.CandidateOf(state);
-        Drop(SyncReason.Site, one => one.Member.Name != successor && !sites.Allows(one.Tags.Site));
+        bool IsInWrongSite(NodeName name) => name != successor && !sites.Allows(SiteChoice.SiteOf(state, name));
+        // A new primary inherits a set that was chosen for another site.
+        if (!able.Exists(static one => one.Position.IsValid && one.Doubt < StandbyPulse.Silent) && LastStandbyRules.KeepsSet(view)
+            && Kept(view).RemoveAll(standby => IsInWrongSite(standby.Node)) is { IsEmpty: false } kept) return kept;
+        Drop(SyncReason.Site, one => IsInWrongSite(one.Member.Name));
         if (settings.MaximumLagOnSyncnode > 0 && able.Count > 0)
         {
             // Against whoever is furthest; with one standby against the primary.
