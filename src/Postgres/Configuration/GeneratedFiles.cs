@@ -16,10 +16,10 @@ internal sealed class GeneratedFiles(PostgresSettings settings)
     public string Edits => Path.Combine(settings.StateDirectory, "overwritten");
 
     /// <summary>Gives a file a text. Returns whether the file has changed.</summary>
-    public bool Write(string path, string text, UnixFileMode mode)
+    public bool Write(string path, string text, UnixFileMode mode, bool savesEdit = true)
     {
         string? present = DurableFile.ReadOrNull(path), known = DurableFile.TryRead(RecordOf(path));
-        if (present is not null && present != text && present != known) Try(() => Save(path, present));
+        if (savesEdit && present is not null && present != text && present != known) Try(() => Save(path, present));
         bool hasChanged = DurableFile.WriteIfChanged(path, text, mode);
         if (known != text) Try(() => Record(path, text));
         return hasChanged;

@@ -184,9 +184,11 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
             UnixFileMode mode = DataFileMode.Of(settings.DataDir);
             files.Keep(mode);
             MakeDirectories(majorVersion);
+            bool isFirst = files.IsKept();
+            string before = isFirst ? "" : DurableFile.ReadOrNull(ConfigurationFile) ?? "";
             if (role is ConfiguredRole.AsWritten asked)
             {
-                if (conf.RoleIn(DurableFile.ReadOrNull(ConfigurationFile) ?? "") is not { } known)
+                if (conf.RoleIn(before) is not { } known)
                     return new ConfigurationWrite.Refused("the upstream is unknown: primary_conninfo in "
                         + $"{ConfigurationFile} cannot be read, and PostgreSQL cannot be queried");
                 role = asked.EndsDelay && known is ConfiguredRole.Standby late ? late.WithoutDelay() : known;
@@ -197,14 +199,14 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
                 Note(settings.PgPass, WritePassFile(upstream));
             if (own?.Corrected is { } corrected)
                 Note(files.Corrected, DurableFile.WriteIfChanged(files.Corrected, CorrectedHeader(files.Own) + corrected, files.ModeOf(files.Corrected, mode)));
-            string before = DurableFile.ReadOrNull(ConfigurationFile) ?? "";
             (string after, string? hidden) = PrivateConf.Split(settings, Render(role, majorVersion));
             string privateFile = Path.Combine(settings.EffectiveConfigDir, PrivateConf.FileName);
             if (hidden is not null) Note(privateFile, DurableFile.WriteIfChanged(privateFile, hidden, mode));
             new SynchronousNames(settings).MakeMissing();
             new ArchiveOverrides(settings).MakeMissing();
             if (conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).MakeMissing();
-            Note(ConfigurationFile, generated.Write(ConfigurationFile, after, files.ModeOf(ConfigurationFile, mode)));
+            Note(ConfigurationFile,
+                generated.Write(ConfigurationFile, after, files.ModeOf(ConfigurationFile, mode), savesEdit: !isFirst));
             if (!conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).Remove();
             // Only now that nothing includes it any more.
             if (own?.Corrected is null && File.Exists(files.Corrected)) File.Delete(files.Corrected);

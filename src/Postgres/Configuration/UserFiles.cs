@@ -54,7 +54,7 @@ internal sealed partial class UserFiles(PostgresSettings settings)
         if (settings.CustomConf is null && !File.Exists(Base))
         {
             string? current = DurableFile.ReadOrNull(Configuration);
-            if (current is not null && !IsOurs(current)) File.Move(Configuration, Base);
+            if (current is not null && !IsOurs(current)) AddBaseName();
             else if (!Restore(Base, mode)) DurableFile.Write(Base, "# Settings of your own; the agent's take precedence.\n", ModeOf(Base, mode));
             DurableFile.FsyncDirectory(directory);
         }
@@ -65,6 +65,18 @@ internal sealed partial class UserFiles(PostgresSettings settings)
         // Debian's file includes conf.d, which must also exist on a replica that keeps its files in the data directory.
         foreach (Match include in IncludedDirectory().Matches(DurableFile.ReadOrNull(Base) ?? ""))
             Directory.CreateDirectory(Path.Combine(settings.DataDir, include.Groups[1].Value), File.GetUnixFileMode(settings.DataDir));
+    }
+
+    /// <summary>Whether postgresql.conf is still the operator's file, which <see cref="Keep"/> has preserved.</summary>
+    internal bool IsKept() => DurableFile.ReadOrNull(Configuration) is { } text && !IsOurs(text) && text == DurableFile.TryRead(Base);
+
+    /// <summary>
+    /// A running server can reload at any time, so postgresql.conf stays in place until the agent's file replaces it.
+    /// The file is renamed only if it cannot be linked, for example because another user owns it.
+    /// </summary>
+    private void AddBaseName()
+    {
+        if (Libc.Link(Configuration, Base) != 0) File.Move(Configuration, Base);
     }
 
     /// <summary>The base file with the content of the files that it includes from the configuration directory, which a clone lacks.</summary>

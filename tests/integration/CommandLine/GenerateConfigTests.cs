@@ -47,6 +47,9 @@ public sealed class GenerateConfigTests : IAsyncDisposable
             await Wait.UntilAsync("the adopted server to be primary",
                 async () => (await Rest.SendAsync(HttpMethod.Get, $"http://127.0.0.1:{api}/primary")).Status == 200);
             Assert.Equal(1, await SqlAsync("SELECT id FROM before_us"));
+            // The server is primary before the agent has written its settings, and show-config says so until then.
+            await Wait.UntilAsync("the agent to write postgresql.conf",
+                () => File.ReadAllText(Path.Combine(Data, "postgresql.conf")).Contains("include 'postgresql.base.conf'"));
             Printed effective = await Product.RunAsync(root, ["show-config", "--effective", "-c", file, "-d", $"http://127.0.0.1:{api}"]);
             Assert.Matches(@"\| postgresql\.parameters\.work_mem +\| 7MB +\| dynamic +\|", effective.Output);
         }

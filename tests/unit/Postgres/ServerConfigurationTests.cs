@@ -274,6 +274,22 @@ public sealed class ServerConfigurationTests : IDisposable
     }
 
     [Fact]
+    public async Task An_adopted_server_keeps_its_file_until_the_agents_file_replaces_it()
+    {
+        string conf = Path.Combine(Data, "postgresql.conf");
+        File.WriteAllText(conf, "work_mem = '5MB'\n");
+        // This write is refused after the operator's file has got its new name.
+        Assert.IsType<ConfigurationWrite.Refused>(
+            await new ServerConfiguration(Settings(("bad name", "1"))).WriteAsync(new ConfiguredRole.Primary(), 15));
+        Assert.Equal("work_mem = '5MB'\n", File.ReadAllText(conf));
+
+        Assert.IsType<ConfigurationWrite.Written>(new ServerConfiguration(Settings()).Write(new ConfiguredRole.Primary(), 15));
+        Assert.Contains("include 'postgresql.base.conf'", File.ReadAllText(conf));
+        Assert.Equal("work_mem = '5MB'\n", File.ReadAllText(Path.Combine(Data, "postgresql.base.conf")));
+        Assert.False(Directory.Exists(new GeneratedFiles(Settings()).Edits));
+    }
+
+    [Fact]
     public void A_crash_between_rename_and_write_is_healed_and_our_own_file_never_becomes_the_users()
     {
         File.WriteAllText(Path.Combine(Data, "postgresql.base.conf"), "work_mem = '5MB'\n");
