@@ -162,7 +162,7 @@ public static class SyncKeeper
             Witnessed = proof is { Position.IsValid: true } && proof.Epoch == epoch ? proof.Witnessed : [],
             Passed = proof is null ? [] : Flushed(view, server, wanted, proof.Position),
             Wanted = wanted,
-            Foreign = ConnectionRules.Foreign(view),
+            Barred = [.. ConnectionRules.Foreign(view).Union(SyncPolicy.InExcludedSites(view))],
             Count = settings.SynchronousNodeCount,
             IsStrict = settings.SynchronousModeStrict,
         });

@@ -40,8 +40,11 @@ public sealed record SyncSituation
     public ImmutableArray<SyncMember> Passed { get; init; } = [];
     /// <summary>The standbys that are to be synchronous, sorted by name: they stream, and nothing speaks against them.</summary>
     public required ImmutableArray<SyncMember> Wanted { get; init; }
-    /// <summary>The members under whose names another server or tool confirms WAL. They are never wanted.</summary>
-    public ImmutableArray<NodeName> Foreign { get; init; } = [];
+    /// <summary>
+    /// The members whose confirmations must not count: another server or tool uses their name, or
+    /// <c>synchronous_cross_site</c> excludes their site. They are never wanted.
+    /// </summary>
+    public ImmutableArray<NodeName> Barred { get; init; } = [];
     /// <summary>How many of the wanted standbys must have a commit.</summary>
     public required int Count { get; init; }
     /// <summary>Whether commits wait rather than go on without any standby.</summary>
@@ -97,15 +100,15 @@ public static class SyncPlan
     private static bool Covers(int members, int quorum, int all, SyncNames names) => members <= quorum || names.IsBlocked || all <= quorum + names.Count;
 
     /// <summary>
-    /// Strict mode without a wanted standby: commits keep waiting for the present names, except for a foreign one.
+    /// Strict mode without a wanted standby: commits keep waiting for the present names, except for a barred one.
     /// </summary>
     private static SyncStep Block(SyncSituation now)
     {
-        ImmutableArray<NodeName> rest = now.Names.Standbys.RemoveAll(now.Foreign.Contains);
-        bool hasForeign = rest.Length < now.Names.Standbys.Length;
-        if (now.Names.Count > 0 && !hasForeign) return new AwaitStandbys([]);
-        SyncNames next = hasForeign && rest.Length >= now.Names.Count ? new(rest, now.Names.Count) : SyncNames.Blocked;
-        return MayName(now, next) ? new ChangeNames(next) : hasForeign ? new ChangeNames(now.Names) : new AwaitStandbys([]);
+        ImmutableArray<NodeName> rest = now.Names.Standbys.RemoveAll(now.Barred.Contains);
+        bool hasBarred = rest.Length < now.Names.Standbys.Length;
+        if (now.Names.Count > 0 && !hasBarred) return new AwaitStandbys([]);
+        SyncNames next = hasBarred && rest.Length >= now.Names.Count ? new(rest, now.Names.Count) : SyncNames.Blocked;
+        return MayName(now, next) ? new ChangeNames(next) : hasBarred ? new ChangeNames(now.Names) : new AwaitStandbys([]);
     }
 
     /// <summary>Whether the names may change now: neither value, nor any mixture of both, may acknowledge what the set does not cover.</summary>

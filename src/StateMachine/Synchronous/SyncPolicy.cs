@@ -41,6 +41,14 @@ public static class SyncPolicy
         return passedOver.GetValueOrDefault(standby.Node, SyncReason.NotAwaited);
     }
 
+    /// <summary>The members that <c>synchronous_cross_site</c> excludes. A switchover may use its candidate in any site.</summary>
+    internal static ImmutableArray<NodeName> InExcludedSites(NodeView view)
+    {
+        SiteChoice sites = SiteChoice.Of(view.State, view.Self);
+        NodeName? successor = SwitchoverPlanner.CandidateOf(view.State);
+        return [.. view.State.Members.Keys.Where(name => name != successor && !sites.Allows(SiteChoice.SiteOf(view.State, name)))];
+    }
+
     internal static ImmutableArray<SyncMember> Choose(NodeView view, PrimaryServer server, ImmutableSortedDictionary<NodeName, long> absentSince,
         Dictionary<NodeName, SyncReason>? passedOver)
     {
@@ -65,11 +73,11 @@ public static class SyncPolicy
         }
         SiteChoice sites = SiteChoice.Of(state, view.Self);
         NodeName? successor = SwitchoverPlanner.CandidateOf(state);
-        bool IsInWrongSite(NodeName name) => name != successor && !sites.Allows(SiteChoice.SiteOf(state, name));
+        ImmutableArray<NodeName> excluded = InExcludedSites(view);
         // A new primary inherits a set that was chosen for another site.
         if (!able.Exists(static one => one.Position.IsValid && one.Doubt < StandbyPulse.Silent) && LastStandbyRules.KeepsSet(view)
-            && Kept(view).RemoveAll(standby => IsInWrongSite(standby.Node)) is { IsEmpty: false } kept) return kept;
-        Drop(SyncReason.Site, one => IsInWrongSite(one.Member.Name));
+            && Kept(view).RemoveAll(standby => excluded.Contains(standby.Node)) is { IsEmpty: false } kept) return kept;
+        Drop(SyncReason.Site, one => excluded.Contains(one.Member.Name));
         if (settings.MaximumLagOnSyncnode > 0 && able.Count > 0)
         {
             // Against whoever is furthest; with one standby against the primary.

@@ -51,6 +51,31 @@ public sealed class SitePlacementTests
         });
     }
 
+    [Fact]
+    public async Task Strict_mode_blocks_commits_while_only_an_excluded_standby_runs()
+    {
+        await using var cluster = new TestCluster(new() { DataNodes = 2, Witness = true });
+        foreach (TestNode node in cluster.Nodes) cluster.Document["nodes"]![node.Name]!["site"] = SiteOf(node);
+        cluster.Document["bootstrap"]!["dcs"]!.Merge(JsonNode.Parse("""{"synchronous_mode": true, "synchronous_mode_strict": true}""")!);
+        cluster.WriteFile();
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.FormAsync();
+            TestNode primary = await cluster.PrimaryAsync();
+            await primary.SqlAsync("CREATE TABLE orders (id int)");
+
+            await cluster.ConfigureAsync("""{"synchronous_cross_site": "remote_only"}""");
+            await Wait.UntilAsync("the local standby to become asynchronous",
+                async () => await primary.TrySqlAsync("SELECT sync_state FROM pg_stat_replication") is "async");
+            Task commit = primary.SqlAsync("INSERT INTO orders VALUES (1)");
+            await Wait.UntilAsync("the commit to wait",
+                async () => await primary.TrySqlAsync("SELECT query FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query ~ '^INSERT'") is string);
+
+            await cluster.ConfigureAsync("""{"synchronous_cross_site": "prefer_remote"}""");
+            await commit;
+        });
+    }
+
     private static string SiteOf(TestNode node) => node.IsWitness ? "north" : node.Name is "node1" or "node2" ? "east" : "west";
 
     private static Task PredictsAsync(TestNode node, params string[] expected) => Wait.UntilAsync($"the prediction {string.Join(' ', expected)}", async () =>

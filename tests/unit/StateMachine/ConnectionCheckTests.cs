@@ -162,7 +162,7 @@ public sealed class ConnectionCheckTests
             Names = SyncNames.Parse(inForce)!,
             IsProven = true,
             Wanted = [],
-            Foreign = [B],
+            Barred = [B],
             Count = 1,
             IsStrict = true,
         });
