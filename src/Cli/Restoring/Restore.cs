@@ -286,7 +286,9 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         if (isCheck)
         {
             BackupsResponse record = (await cluster.Api.GetAsync("/backups", cancellation)).Require<BackupsResponse>();
-            await WalCheck.RunAsync(settings, survey, record.DamagedSegments ?? [], plan, terminal, cancellation);
+            // After a rebuild, only the backups know what earlier verifications found.
+            string[] damaged = [.. record.DamagedSegments ?? [], .. DamageRules.Unrestorable(survey.Contents.Backups, null)];
+            await WalCheck.RunAsync(settings, survey, damaged, plan, terminal, cancellation);
         }
         if (Timeline is null && survey.Archive is { } archive)
         {

@@ -27,6 +27,13 @@ public sealed class HonestWindowTests
         await cluster.RefusedAsync($"could not replay WAL {segment}", Restore(a, after, "--check"));
         await cluster.MustAsync(Restore(a, before, "--force"));
         await cluster.MustAsync("restore", "-c", a.File, "--cancel");
+
+        // A rebuilt cluster has lost the Raft log with the finding.
+        SetupNode rebuilt = cluster["rebuilt"];
+        await a.CrashAsync();
+        await cluster.MustAsync(["init", "main", "--from-repo", repository, .. rebuilt.Options]);
+        await cluster.SetUpAsync(rebuilt, "--repo", repository);
+        await cluster.RefusedAsync($"could not replay WAL {segment}", Restore(rebuilt, after, "--check"));
     });
 
     [Fact]
