@@ -9,46 +9,37 @@ namespace Patroni.Raft.IntegrationTests.Api;
 /// One three-node cluster for all tests of the REST API, formed with the recorded cluster's configuration. The recordings are replayed first, while it
 /// is as new as the recorded one was; every test leaves it whole.
 /// </summary>
-public sealed class ApiCluster : IAsyncLifetime
+public sealed class ApiCluster : SharedCluster
 {
     /// <summary>The recorded cluster's dynamic configuration.</summary>
     public const string RecordedConfig =
         """{"loop_wait": 1, "postgresql": {"parameters": {"max_connections": 50, "shared_buffers": "32MB", "wal_keep_size": "128MB"}, "use_pg_rewind": true}, "retry_timeout": 3, "synchronous_mode": false, "ttl": 20}""";
 
-    internal TestCluster Cluster { get; private set; } = null!;
+    private TestCluster lent = null!;
 
     /// <summary>What differed from the recordings.</summary>
     internal ContractReplay Contract { get; private set; } = null!;
 
-    public async Task InitializeAsync()
-    {
-        Cluster = new(ClusterOptions.Calm with { Dynamic = RecordedConfig });
-        await Cluster.RunAsync(async () =>
-        {
-            await Cluster.FormAsync();
-            Contract = await ContractReplay.RunAsync(Cluster);
-        });
-    }
+    private protected override ClusterOptions Options => ClusterOptions.Calm with { Dynamic = RecordedConfig };
 
-    public async Task DisposeAsync() => await Cluster.DisposeAsync();
+    public override Task InitializeAsync() => base.RunAsync(async cluster => Contract = await ContractReplay.RunAsync(cluster));
 
     /// <summary>Runs a scenario on the whole cluster and leaves it whole.</summary>
-    internal Task RunAsync(Func<TestCluster, Task> scenario) => Cluster.RunAsync(async () =>
+    internal override Task RunAsync(Func<TestCluster, Task> scenario) => base.RunAsync(async cluster =>
     {
-        foreach (TestNode node in Cluster.Nodes) node.Start();
-        await Cluster.WholeAsync();
+        lent = cluster;
         // A test that waits for a failover leaves a short lease behind, which a busy machine would cost the others.
-        if ((int?)(await Cluster.Nodes[0].GetAsync("/config")).Json?["ttl"] != 20) await ConfigureAsync("""{"ttl": 20, "loop_wait": 1, "retry_timeout": 3}""");
-        await scenario(Cluster);
-        await Cluster.WholeAsync();
+        if ((int?)(await cluster.Nodes[0].GetAsync("/config")).Json?["ttl"] != 20) await ConfigureAsync("""{"ttl": 20, "loop_wait": 1, "retry_timeout": 3}""");
+        await scenario(cluster);
+        await cluster.WholeAsync();
     });
 
     /// <summary>Changes the dynamic configuration and waits until every node has it.</summary>
     internal async Task ConfigureAsync(string patch)
     {
-        ApiAnswer answer = await Cluster.PatchConfigAsync(JsonNode.Parse(patch)!);
+        ApiAnswer answer = await lent.PatchConfigAsync(JsonNode.Parse(patch)!);
         Assert.True(answer.Status == 200, answer.Body);
-        foreach (TestNode node in Cluster.Nodes)
+        foreach (TestNode node in lent.Nodes)
             await Wait.UntilAsync($"{node.Name} to have the configuration", async () => (await node.GetAsync("/config")).Body == answer.Body);
     }
 

@@ -38,9 +38,9 @@ public sealed class PrometheusTests(ApiCluster api)
     }
 
     [Fact]
-    public async Task Every_code_of_the_catalog_fires_an_alert_of_its_severity()
+    public Task Every_code_of_the_catalog_fires_an_alert_of_its_severity() => api.RunAsync(async cluster =>
     {
-        string rules = await File.ReadAllTextAsync(PrometheusServer.Rules), file = Path.Combine(api.Cluster.Root, "codes.yml");
+        string rules = await File.ReadAllTextAsync(PrometheusServer.Rules), file = Path.Combine(cluster.Root, "codes.yml");
         Assert.All(OwnAlerts.Values, alert => Assert.Contains($"alert: PatroniRaft{alert}\n", rules, StringComparison.Ordinal));
         IEnumerable<string> input =
             from kind in ConditionCatalog.All
@@ -62,7 +62,7 @@ public sealed class PrometheusTests(ApiCluster api)
                   - {expr: 'count by (scope, alertname) ({{Firing}})', eval_time: 40m, exp_samples: [{{string.Join(", ", expected)}}]}
             """);
         await TestRulesAsync(file);
-    }
+    });
 
     [Fact]
     public Task A_live_cluster_fills_every_panel_and_rings_no_alert() => api.RunAsync(async cluster =>

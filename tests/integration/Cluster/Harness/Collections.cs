@@ -9,22 +9,28 @@ public sealed class SharedClusterCollection : ICollectionFixture<SharedCluster>
     public const string Name = "shared cluster";
 }
 
-/// <summary>A cluster with a long lease that tests share; one that a failed test left in pieces is replaced by a new one.</summary>
+/// <summary>
+/// Lends a healthy cluster with a long lease to one test after another. After a failure, the next test gets a new cluster.
+/// </summary>
 public class SharedCluster : IAsyncLifetime
 {
+    private readonly List<string> borrowers = [];
     private TestCluster? cluster;
 
     private protected virtual ClusterOptions Options => ClusterOptions.Calm;
 
-    public Task InitializeAsync() => Task.CompletedTask;
+    public virtual Task InitializeAsync() => Task.CompletedTask;
 
     public async Task DisposeAsync()
     {
-        if (cluster is not null) await cluster.DisposeAsync();
+        // Forgotten first, so that the next test gets a new cluster even if this one cannot be removed.
+        (TestCluster? used, cluster) = (cluster, null);
+        borrowers.Clear();
+        if (used is not null) await used.DisposeAsync();
     }
 
-    /// <summary>Runs a scenario on the whole cluster.</summary>
-    internal async Task RunAsync(Func<TestCluster, Task> scenario)
+    /// <summary>Runs a scenario on the healthy cluster. A failure names the earlier tests, which may have left state behind.</summary>
+    internal virtual async Task RunAsync(Func<TestCluster, Task> scenario)
     {
         try
         {
@@ -34,13 +40,13 @@ public class SharedCluster : IAsyncLifetime
                 await shared.FormAsync();
                 await scenario(shared);
             });
+            borrowers.Add(RunningTestAttribute.Name);
         }
-        catch
+        catch (Exception error)
         {
-            // Forgotten first: should its end fail too, the next test has a new one all the same.
-            (TestCluster? broken, cluster) = (cluster, null);
-            if (broken is not null) await broken.DisposeAsync();
-            throw;
+            string earlier = string.Join(", ", borrowers.DefaultIfEmpty("none"));
+            await DisposeAsync();
+            throw new ScenarioFailedException($"{error.Message}\n--- earlier tests on this cluster: {earlier}", error.InnerException ?? error);
         }
     }
 }
