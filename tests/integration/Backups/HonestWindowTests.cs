@@ -32,7 +32,7 @@ public sealed class HonestWindowTests
         SetupNode rebuilt = cluster["rebuilt"];
         await a.CrashAsync();
         await cluster.MustAsync(["init", "main", "--from-repo", repository, .. rebuilt.Options]);
-        await cluster.SetUpAsync(rebuilt, "--repo", repository);
+        await cluster.SetUpAsync(rebuilt, "--repo", repository, "--force");
         await cluster.RefusedAsync($"could not replay WAL {segment}", Restore(rebuilt, after, "--check"));
     });
 
