@@ -247,9 +247,13 @@ public sealed class SecretRotationTests
             await Wait.UntilAsync($"{node.Name} to advertise HTTPS", async () =>
                 (string?)(await StateAsync(node))?["peers"]?[node.Name]?["api_url"] == Url(node));
             Assert.NotEqual(200, (await node.GetAsync("/liveness")).Status);
+            // The watch for two primaries follows the node.
+            Rest.Trust(Url(node), authority.Certificate, "", "");
+            node.ApiScheme = "https";
         }
         await files.AgreedAsync();
         Assert.Equal(0, (await files.CommandAsync("resume", "--wait")).ExitCode);
+        await Wait.UntilAsync("the watch to see the primary", primary.IsPrimaryAsync);
         return (await StateAsync(primary))!;
 
         static string Url(TestNode node) => $"https://{node.Address}:{node.ApiPort}";

@@ -34,6 +34,8 @@ public sealed class ClientPathTests
             await network.ProductAsync(1, $"reload main --force -c {a.File}");
             await network.ProductAsync(1, $"edit-config --force --set ttl=60 -c {a.File}");
             await network.ProductAsync(2, $"join --token-file token {OptionsOf(b, 2)}");
+            (a.PrimaryProbe, b.PrimaryProbe) = (network.PrimaryProbe(1, a.ApiPort), network.PrimaryProbe(2, b.ApiPort));
+            await Wait.UntilAsync("the watch to see the primary", a.PrimaryProbe);
             string token = (await network.ProductAsync(1, $"token -c {a.File} 2>/dev/null")).Trim();
             await network.RunAsync($"\"${{product[@]}}\" proxy setup {token} --pgbouncer --directory proxy --address {TwoNetworks.Proxy}");
         }
@@ -63,8 +65,9 @@ public sealed class ClientPathTests
             Assert.Empty(Paths());
 
             await network.RunAsync("ip link set clients2 nomaster");
-            await network.RunAsync("on 1 ip link set to-clients down && on 1 ip link set to-clients name renamed up");
             await ReportedAsync("path.broken warning: .*virtual IP .* client network of b");
+            // For the last step. It must follow the report, because a member with a faulty interface does not judge the virtual IP.
+            await network.RunAsync("on 1 ip link set to-clients down && on 1 ip link set to-clients name renamed up");
 
             string blocked = $"to {TwoNetworks.AddressOf(2)} ipproto tcp dport {b.Port} prohibit";
             await network.RunAsync($"ip rule add {blocked}");

@@ -35,9 +35,12 @@ internal sealed class SetupNode(string root, string name)
 
     public Task<ApiAnswer> GetAsync(string path) => Rest.SendAsync(HttpMethod.Get, Api + path);
 
+    /// <summary>Replaces the request for <c>/primary</c> if the node runs in a network that the test cannot reach.</summary>
+    public Func<Task<bool>>? PrimaryProbe { get; set; }
+
     /// <summary>Each <c>init</c> generates a Raft password, which tells a rebuilt or copied cluster from its original.</summary>
     public WatchedNode AsWatched() => new(name,
-        async () => System.IO.File.Exists(File) && (await GetAsync("/primary")).Status == 200,
+        PrimaryProbe ?? (async () => System.IO.File.Exists(File) && (await GetAsync("/primary")).Status == 200),
         () => ConfigurationLoader.Load(new() { Path = File }).Configuration?.Raft.Password ?? name);
 
     public async Task<bool> StreamsAsync() => (string?)(await GetAsync("/patroni")).Json?["replication_state"] == "streaming";

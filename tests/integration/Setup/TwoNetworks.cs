@@ -54,6 +54,17 @@ internal sealed class TwoNetworks(string root) : IDisposable
     /// <summary>Runs the product on a host.</summary>
     public Task<string> ProductAsync(int host, string arguments) => RunAsync($"on {host} \"${{product[@]}}\" {arguments}");
 
+    /// <summary>A request for <c>/primary</c> of a host, which can run beside other commands and after the end of the network.</summary>
+    public Func<Task<bool>> PrimaryProbe(int host, int port)
+    {
+        string[] arguments =
+        [
+            "--user", "--preserve-credentials", "--net", "--target", $"{shell.Id}",
+            "curl", "--fail", "--silent", "--max-time", "10", "--noproxy", "*", $"http://{AddressOf(host)}:{port}/primary",
+        ];
+        return async () => (await Shell.RunAsync("nsenter", arguments)).ExitCode == 0;
+    }
+
     public void Dispose()
     {
         shell.Kill(entireProcessTree: true);
