@@ -38,6 +38,8 @@ public sealed class FailsafeTests
         await writer.MoreAsync(20);
         Assert.Empty(writer.Failures);
         Assert.Equal(epoch, await cluster.EpochAsync());
+        // Replication is asynchronous, so the election below may lose rows.
+        await primary.VerifyAcknowledgedRowsAsync(writer);
 
         await CutAsync(cluster, primary, replicas);
         replicas[0].SignalAgent(ProcessControl.SigStop);

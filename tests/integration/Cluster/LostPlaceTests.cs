@@ -52,6 +52,7 @@ public sealed class LostPlaceTests
         await writer.MoreAsync(10);
         Assert.Equal((postmaster, epoch), (primary.PostmasterId(), await cluster.EpochAsync()));
         Assert.Equal([guard], ProcessControl.GuardsOf(primary.DataDirectory));
+        await cluster.VerifyAsync(writer);
     });
 
     /// <summary>The agent may write its file between the two steps.</summary>

@@ -40,6 +40,7 @@ public sealed class PauseTests(SharedCluster shared)
         await cluster.PauseAsync(false);
         await cluster.WholeAsync();
         Assert.Equal(epoch, await cluster.EpochAsync());
+        await primary.VerifyAcknowledgedRowsAsync(writer);
     });
 
     [Theory]

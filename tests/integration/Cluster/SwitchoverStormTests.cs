@@ -42,6 +42,8 @@ public sealed class SwitchoverStormTests(ITestOutputHelper output)
                 round--;
             }
             JsonObject told = await Wait.ForAsync("the events", async () => (await target.GetAsync($"/events?since={seen}&limit=1000")).Json as JsonObject);
+            Assert.True(moved || told["events"]!.AsArray().Any(static record => record!["event"]!["narrowing_lapsed"] is not null),
+                $"a switchover failed although its candidate was not late: {answer}");
             foreach (JsonNode? record in (JsonArray)told["events"]!)
             {
                 string type = (string)record!["event"]!["type"]!;

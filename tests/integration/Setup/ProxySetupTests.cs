@@ -42,6 +42,8 @@ public sealed class ProxySetupTests
             await writer.MoreAsync(3);
             await writer.StopAsync();
             Assert.Empty(writer.Failures);
+            Assert.Equal($"{writer.AcknowledgedRows.Count}",
+                await b.SqlAsync($"SELECT count(*) FROM written WHERE id IN ({string.Join(',', writer.AcknowledgedRows)})"));
         }
         await proxy.AwaitAnswerAsync(proxy.Port, b);
         await a.IsQuorumStandbyAsync();

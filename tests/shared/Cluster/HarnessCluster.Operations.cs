@@ -33,9 +33,10 @@ internal abstract partial class HarnessCluster<TNode>
                 await move(former, candidate);
                 return (former, candidate);
             }
-            catch (Exception) when (attempt < 3)
+            catch (Exception error) when (attempt < 3)
             {
                 if (!await HasLapsedAsync(events)) throw;
+                Console.WriteLine($"Repetition {attempt} of a move to {candidate.Name}, which answered its election too late: {error.Message}");
                 await WholeAsync();
             }
         }
