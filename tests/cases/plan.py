@@ -151,16 +151,20 @@ def record(options):
             if {"Missing"} in seen:
                 print(case.name)
     journal.append(results)
+    for name, result in results.items():
+        with (options.directory / ("skipped" if result == "skipped" else "ran")).open("a") as names:
+            names.write(f"{name}\n")
 
 
 def report(options):
-    cases, attempted = read_cases(options.directory), read_names(options.directory / "attempted")
-    ran = Counter(case.series for case in cases if case.name in attempted)
+    """Counts only the cases that have passed or failed."""
+    cases, names = read_cases(options.directory), read_names(options.directory / "ran")
+    ran = Counter(case.series for case in cases if case.name in names)
     for series, total in sorted(Counter(case.series for case in cases).items()):
         print(f"{series}: {ran[series]} of {total} cases")
     if options.ci:
         for suite in sorted({case.suite for case in cases}):
-            rest = [case.name.split("/")[1] for case in cases if case.series == suite and case.name not in attempted]
+            rest = [case.name.split("/")[1] for case in cases if case.series == suite and not case.is_in_ci]
             if rest:
                 print(f"only in the sweep: {suite}: {' '.join(sorted(rest))}")
 

@@ -1,6 +1,11 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # ./test sources this file, and shares the variables.
 # The runs that take their cases from plan.py: --all, --sweep and --cases.
 
+# These variables replace the chosen cases, which the journal would record as passed all the same.
+for variable in CHAOS_ONLY CHAOS_TRIALS HOST_LOSS PACKAGE_FENCE SIM_PLOT SIM_SEED; do
+  [ -z "$planned" ] || [ -z "${!variable:-}" ] || fail "$variable chooses other cases; unset it, or use -p and -f"
+done
+
 plan() { python3 -B "$source_dir/tests/cases/plan.py" "$run_dir/plan" "$@"; }
 
 # is_due SUITE: whether the suite has a case in this batch. Only --all has the suites that list no cases.
@@ -62,6 +67,10 @@ run_planned() {
     check_plan
     plan choose --ci || exit 1
     run_suites
+    # A green CI run must have run its cases.
+    if [ -n "${CI:-}" ] && [ -s "$run_dir/plan/skipped" ]; then
+      failed=$((failed + 1)) failures+=("CI could not run $(paste -sd ' ' "$run_dir/plan/skipped")")
+    fi
   else
     sweep
   fi

@@ -57,10 +57,16 @@ class PlanTests(unittest.TestCase):
     def test_the_cases_of_ci_do_not_depend_on_the_journal(self):
         first = self.choose("--ci")
         self.assertIn("integration/New", first)
-        self.assertIn("integration/history: 1 of 30 cases", self.plan("report"))
         self.plan("record", "integration", "passed")
+        self.assertIn("integration/history: 1 of 30 cases", self.plan("report"))
         self.start_run()
         self.assertEqual(first, self.choose("--ci"))
+
+    def test_a_skipped_case_is_not_counted(self):
+        self.choose("--ci")
+        self.plan("record", "integration", "skipped")
+        self.assertIn("integration/history: 0 of 30 cases", self.plan("report"))
+        self.assertIn("integration/New", (self.run_directory / "skipped").read_text())
 
     def test_a_case_without_a_result_fails(self):
         self.choose("integration/New")
