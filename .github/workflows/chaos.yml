@@ -33,7 +33,7 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/prepare
       - run: |
-          classes=$(git grep -l SpeedLimit.Check tests/unit tests/integration | xargs basename -s .cs)
+          classes=$(git grep -l SpeedLimit.Check tests/unit tests/integration | xargs basename -s .cs | sed s/DriftOracle/DriftPropertyTests/)
           for class in $classes; do sudo -E env "PATH=$PATH" ./test -p unit -p integration -f ".$class."; done
   # Each part continues with its cases that passed longest ago.
   sweep:
