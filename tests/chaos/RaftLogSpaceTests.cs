@@ -14,7 +14,8 @@ public sealed class RaftLogSpaceTests
     public Task Agent_extends_and_rewrites_its_Raft_log_on_a_full_disk() => ChaosCluster.RunAsync(Options, static async cluster =>
     {
         ChaosNode node = await cluster.ReplicaAsync();
-        await Wait.UntilAsync("the reserve", () => File.Exists($"{node.DataDirectory}/pg_wal/{SpaceReserve.FileName}"));
+        string reserve = $"{node.DataDirectory}/pg_wal/{SpaceReserve.FileName}";
+        await Wait.UntilAsync("the reserve", () => File.Exists(reserve));
 
         // The log grows to 3 MB, which is more than one step of the reserve. A start writes all of it again.
         for (int count = 0; count < 15; count++)
@@ -24,6 +25,10 @@ public sealed class RaftLogSpaceTests
         }
         node.KillAll();
         node.DataDisk.Fill();
+        // An order to refill the reserve can be older than the full disk.
+        long held = new FileInfo(reserve).Length;
+        SpaceReserve.ForWal(node.DataDirectory).Fill();
+        Assert.Equal(held, new FileInfo(reserve).Length);
         node.Start();
         await AppendAsync(cluster, node);
     });

@@ -27,11 +27,13 @@ public sealed class SpaceReserve
         4L << 20,
         static () => UnixFileMode.UserRead | UnixFileMode.UserWrite);
 
-    /// <summary>Allocates the reserve, but at most half of the free space.</summary>
+    /// <summary>Allocates the reserve, but at most half of the free space. Never makes it smaller.</summary>
     public void Fill() => Try(() =>
     {
-        if (new FileInfo(path) is { Exists: true } present && present.Length == bytes) return;
+        long held = new FileInfo(path) is { Exists: true } present ? present.Length : 0;
         long length = Math.Min(bytes, new DriveInfo(Path.GetDirectoryName(path)!).AvailableFreeSpace / 2);
+        // The disk may have filled since the probe on which the caller relies.
+        if (length <= held) return;
         using var file = new FileStream(path, new FileStreamOptions
         {
             Mode = FileMode.Create, Access = FileAccess.Write, PreallocationSize = length, UnixCreateMode = mode(),
