@@ -52,14 +52,17 @@ internal sealed class HistoryRepository(SetupCluster cluster, string location, p
         else await RunAsync("repo-rm", file);
     }
 
-    /// <summary>Flips a bit in the first bundle of a backup, at a fraction of the bundle's length.</summary>
+    /// <summary>Damages a few bytes in the first bundle of a backup, at a fraction of the bundle's length.</summary>
     public async Task DamageAsync(string label, double place)
     {
         string directory = $"backup/main/{label}/bundle", bundle = $"{directory}/{(await ListAsync(directory, "."))[0]}";
         bool isLocal = Path.IsPathRooted(location);
         string file = isLocal ? Path.Combine(location, bundle) : Path.Combine(cluster.Root, "bundle");
         if (!isLocal) await TransferAsync("repo-get", ">");
-        BackupSteps.FlipBit(file, (int)(place * new FileInfo(file).Length));
+        // A single changed bit in the offset of an LZ4 match can decompress to the same zeros.
+        const int DamagedBytes = 64;
+        int start = (int)(place * (new FileInfo(file).Length - DamagedBytes));
+        for (int index = 0; index < DamagedBytes; index++) BackupSteps.FlipBit(file, start + index);
         if (!isLocal) await TransferAsync("repo-put", "<");
 
         Task TransferAsync(string command, string direction) => Shell.MustAsync(
