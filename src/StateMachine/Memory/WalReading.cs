@@ -13,6 +13,14 @@ namespace Patroni.Raft.StateMachine.Memory;
 /// <param name="SameSinceMs">When the first look began that found the same end.</param>
 public sealed record WalReading(ReadableWal Wal, Lsn Received, long LookedMs, long SeenMs, long SameSinceMs)
 {
+    private const long ConfirmMs = 500;
+
+    /// <summary>
+    /// Whether a later look has found the same end. A single look can show a false gap, because PostgreSQL replaces a
+    /// file by the archived one, or because a WAL receiver has just begun the file of a new timeline.
+    /// </summary>
+    internal bool IsConfirmed => LookedMs - SameSinceMs >= ConfirmMs;
+
     /// <summary>
     /// The result after a look; null if an action or new WAL may have changed the files since they were read.
     /// </summary>

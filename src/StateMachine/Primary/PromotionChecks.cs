@@ -18,11 +18,6 @@ namespace Patroni.Raft.StateMachine.Primary;
 internal static class PromotionChecks
 {
     /// <summary>
-    /// A file is briefly missing while PostgreSQL replaces it by the archived one, so a gap must be seen twice.
-    /// </summary>
-    private const long GapMs = 500;
-
-    /// <summary>
     /// The candidate of a switchover reads its files just before the election, when its WAL receiver exits.
     /// </summary>
     private const long BeforeElectionMs = 1_000;
@@ -59,7 +54,7 @@ internal static class PromotionChecks
             return !elected.IsPromised ? null : isOverdue ? Kill(reason) : Read(reason);
         }
         if (wal.Reaches(elected.End.Lsn)) return null;
-        return reading.LookedMs - reading.SameSinceMs < GapMs
+        return !reading.IsConfirmed
             ? Read($"the WAL files end at {wal.End}, before the elected position {elected.End.Lsn}; checking them again")
             : Report(lease, elected, wal.End, isPromoted: view.Observed.Directory.PromotionMark?.Epoch == lease.Epoch);
     }

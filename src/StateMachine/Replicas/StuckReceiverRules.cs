@@ -34,13 +34,14 @@ internal static class StuckReceiverRules
                 : null;
         }
         if (!standby.EndOfWal.IsValid || standby.ReplayLsn >= standby.EndOfWal) return null;
-        if (view.Memory.Replication.Reading is not { Wal: var wal })
+        if (view.Memory.Replication.Reading is not { Wal: var wal } reading)
             return Decision.Do(NodeRule.FollowReadWal,
                 "not streaming; checking that the WAL files hold all received records", new ReadWal());
         // PostgreSQL does not ask again for WAL that it has received since its start. If the gap returns at the same
         // position, the upstream sends a bad record, and further restarts would keep ReplayWatch from its verdict.
-        return wal.Failure is not null || wal.Reaches(standby.EndOfWal) || wal.End == view.Memory.Replication.GapAtRestart
-            ? null
+        if (wal.Failure is not null || wal.Reaches(standby.EndOfWal) || wal.End == view.Memory.Replication.GapAtRestart) return null;
+        return !reading.IsConfirmed
+            ? Decision.Do(NodeRule.FollowReadWal, $"not streaming; the WAL files end at {wal.End}; checking them again", new ReadWal())
             : RestartDecisions.Restart(view, NodeRule.FollowWalGap,
                 $"the WAL files end at {wal.End}, although PostgreSQL has received WAL up to "
                 + $"{standby.EndOfWal}; restarting PostgreSQL to stream that WAL again", null);

@@ -187,10 +187,11 @@ public sealed class PromotionCheckTests
     {
         NodeView view = Following(Delayed with { EndOfWal = new(3000), Upstream = C }, "{}");
         Assert.Equal("follow.read-wal", NodeDecisions.Decide(view).Rule.Id);
-        Assert.Equal(rule, NodeDecisions.Decide(view.WithReadableWal(1, end)).Rule.Id);
+        Assert.NotEqual("follow.wal-gap", NodeDecisions.Decide(view.WithReadableWal(1, end)).Rule.Id);
+        Assert.Equal(rule, NodeDecisions.Decide(ReadTwice(view, end)).Rule.Id);
 
         NodeView withoutLeader = Following((StandbyServer)view.Server, "{}", renewedMs: 0);
-        Assert.Equal("follow.not-streaming", NodeDecisions.Decide(withoutLeader.WithReadableWal(1, end)).Rule.Id);
+        Assert.Equal("follow.not-streaming", NodeDecisions.Decide(ReadTwice(withoutLeader, end)).Rule.Id);
     }
 
     [Theory]
@@ -201,7 +202,7 @@ public sealed class PromotionCheckTests
         NodeView view = Following(Delayed with { EndOfWal = new(3000), Upstream = C }, "{}");
         ReplicationMemory restarted = view.Memory.Replication with { GapAtRestart = new(2000) };
         view = view with { Memory = view.Memory with { Replication = restarted } };
-        Assert.Equal(rule, NodeDecisions.Decide(view.WithReadableWal(1, end)).Rule.Id);
+        Assert.Equal(rule, NodeDecisions.Decide(ReadTwice(view, end)).Rule.Id);
     }
 
     [Theory]
@@ -229,6 +230,9 @@ public sealed class PromotionCheckTests
         started = started with { Memory = started.Memory with { Replication = memory.Observe(started.Observed, started.Server, null, null) } };
         Assert.Equal(new Lsn(5000), Assert.IsType<StandForElection>(Proposed(started)).EndOfWal);
     }
+
+    private static NodeView ReadTwice(NodeView view, ulong end) =>
+        view.WithReading(new(new(new(1), new(end), null), default, view.NowMs, view.NowMs, view.NowMs - 1000));
 
     private static NodeView WithArchive(NodeView view) => view.WithTraits(view.Traits with { RestoresFromArchive = true });
 
