@@ -29,6 +29,8 @@ public sealed class RepositoryMountTests
             cluster.Nodes[1].Start();
             await cluster.WholeAsync();
             Assert.Contains("succeeded", $"{await cluster.CommandAsync(setup)}");
+            // A scheduled run would compete with the commands below.
+            await cluster.ConfigureAsync("""{"backup": {"schedule": null, "full_schedule": null, "verify_schedule": null}}""");
 
             await Shell.RunAsync("env", [.. mounts.Prefix, "cp", "/dev/zero", $"{repository}/filler"]);
             Assert.Contains("free space", (await cluster.CommandAsync("backup", "now")).Error);

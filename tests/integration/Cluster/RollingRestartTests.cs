@@ -59,12 +59,14 @@ public sealed class RollingRestartTests
         before = Postmasters(cluster);
         await StartAsync(cluster, """{"drain": 2}""");
         drained = cluster[(string)(await StepAsync(cluster, "drain"))["member"]!];
+        int known = (await OperationsAsync(cluster)).Count;
         foreach (TestNode node in new[] { await cluster.RaftLeaderAsync(), drained })
         {
             node.KillAgent();
             node.Start();
         }
-        await Wait.UntilAsync("the agents to answer", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/liveness"))).Length == 3);
+        await Wait.UntilAsync("every agent to know the operation", async () => (await cluster.WhereAsync(async node =>
+            (await node.GetAsync("/operations")).Json?["operations"] is JsonArray listed && listed.Count == known)).Length == 3);
         await MustAsync(cluster, "operation", "wait");
         Assert.Empty(Postmasters(cluster).Intersect(before));
     });
