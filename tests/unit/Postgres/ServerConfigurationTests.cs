@@ -274,14 +274,15 @@ public sealed class ServerConfigurationTests : IDisposable
     }
 
     [Fact]
-    public async Task An_adopted_server_keeps_its_file_until_the_agents_file_replaces_it()
+    public void An_adopted_server_keeps_its_file_until_the_agents_file_replaces_it()
     {
         string conf = Path.Combine(Data, "postgresql.conf");
         File.WriteAllText(conf, "work_mem = '5MB'\n");
-        // This write is refused after the operator's file has got its new name.
-        Assert.IsType<ConfigurationWrite.Refused>(
-            await new ServerConfiguration(Settings(("bad name", "1"))).WriteAsync(new ConfiguredRole.Primary(), 15));
+        // This write fails after the operator's file has got its new name.
+        DirectoryInfo obstacle = Directory.CreateDirectory(conf + ".tmp");
+        Assert.IsType<ConfigurationWrite.Refused>(new ServerConfiguration(Settings()).Write(new ConfiguredRole.Primary(), 15));
         Assert.Equal("work_mem = '5MB'\n", File.ReadAllText(conf));
+        obstacle.Delete();
 
         Assert.IsType<ConfigurationWrite.Written>(new ServerConfiguration(Settings()).Write(new ConfiguredRole.Primary(), 15));
         Assert.Contains("include 'postgresql.base.conf'", File.ReadAllText(conf));
