@@ -42,10 +42,10 @@ public sealed class ProxySetupTests
             await writer.MoreAsync(3);
             await writer.StopAsync();
             Assert.Empty(writer.Failures);
-            Assert.Equal($"{writer.AcknowledgedRows.Count}",
-                await b.SqlAsync($"SELECT count(*) FROM written WHERE id IN ({string.Join(',', writer.AcknowledgedRows)})"));
+            await proxy.AwaitAnswerAsync(proxy.Port, b);
+            string rows = $"SELECT count(*) FROM written WHERE id IN ({string.Join(',', writer.AcknowledgedRows)})";
+            Assert.Equal($"{writer.AcknowledgedRows.Count}\n", (await proxy.PsqlAsync(proxy.Port, rows)).Output);
         }
-        await proxy.AwaitAnswerAsync(proxy.Port, b);
         await a.IsQuorumStandbyAsync();
 
         await Wait.UntilAsync("PgBouncer to release its idle connections",
