@@ -38,12 +38,11 @@ public sealed class SwitchoverStormTests(ITestOutputHelper output)
             bool moved = answer.Status == 200;
             if (!moved)
             {
+                Assert.True(await cluster.HasLapsedAsync(seen), $"a switchover failed although its candidate was not late: {answer}");
                 Assert.True(++failed <= rounds, $"{failed} switchovers failed; the last: {answer}");
                 round--;
             }
             JsonObject told = await Wait.ForAsync("the events", async () => (await target.GetAsync($"/events?since={seen}&limit=1000")).Json as JsonObject);
-            Assert.True(moved || told["events"]!.AsArray().Any(static record => record!["event"]!["narrowing_lapsed"] is not null),
-                $"a switchover failed although its candidate was not late: {answer}");
             foreach (JsonNode? record in (JsonArray)told["events"]!)
             {
                 string type = (string)record!["event"]!["type"]!;

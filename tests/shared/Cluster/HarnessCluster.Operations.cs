@@ -50,7 +50,7 @@ internal abstract partial class HarnessCluster<TNode>
     });
 
     /// <summary>Whether an election was opened to all others, because its candidate had not answered.</summary>
-    private async Task<bool> HasLapsedAsync(long since) => (await WhereAsync(async node =>
+    public async Task<bool> HasLapsedAsync(long since) => (await WhereAsync(async node =>
         (await node.GetAsync($"/events?since={since}&limit=1000")).Json?["events"] is JsonArray told
         && told.Any(static record => record!["event"]!["narrowing_lapsed"] is not null))).Length > 0;
 
