@@ -24,6 +24,7 @@ public sealed class FullDiskTests : IAsyncLifetime
         await ForgottenSlotAsync();
         await DiscardedWalAsync();
         await TemporaryFilesAsync();
+        await CatchingUpAsync();
     });
 
     private async Task FailingArchiveAsync()
@@ -73,6 +74,36 @@ public sealed class FullDiskTests : IAsyncLifetime
         node.DataDisk.Fill();
         File.Move(node.DataDisk.Ballast, Path.Combine(Directory.CreateDirectory($"{node.DataDirectory}/base/pgsql_tmp").FullName, "pgsql_tmp4711.0"));
         await RecoversAsync("temporary files");
+    }
+
+    /// <summary>
+    /// A standby restores WAL from the archive faster than it makes restartpoints. The download that fails takes the
+    /// last bytes, which every login and every restartpoint needs.
+    /// </summary>
+    private async Task CatchingUpAsync()
+    {
+        foreach (ChaosNode any in Cluster.Nodes) any.DataDisk.Free();
+        (ChaosNode primary, ChaosNode node) = (await Cluster.PrimaryAsync(), await Cluster.ReplicaAsync());
+        await Wait.UntilAsync($"{node.Name} to use the archive",
+            () => node.SqlAsync<bool>("SELECT current_setting('restore_command') <> ''"));
+        await node.SqlAsync("CHECKPOINT");
+        node.Freeze();
+        await primary.SqlAsync(
+            $"SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE application_name = '{node.Name}'");
+        for (int segment = 0; segment < 20; segment++)
+        {
+            await primary.SqlAsync("SELECT pg_switch_wal()");
+            await primary.SqlAsync("CHECKPOINT");
+        }
+        await Wait.UntilAsync("the WAL to be archived", () => primary.SqlAsync<bool>(
+            "SELECT count(*) = 0 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"));
+        node.DataDisk.Fill(leaveMegabytes: 120);
+        // The agent stays stopped, because it would often request a restartpoint just in time.
+        foreach (int process in node.PostgresProcesses) ProcessControl.Signal(process, ProcessControl.SigCont);
+        await Wait.UntilAsync("the download to take the last bytes",
+            () => Task.FromResult(new DriveInfo(node.DataDisk.Path).AvailableFreeSpace == 0));
+        node.Thaw();
+        await RecoversAsync("catching up");
     }
 
     private async Task FillAsync(ChaosNode node, string cause)

@@ -39,10 +39,15 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
         if (order is not { ReadsWal: true }) latest = null;
         if (order is null) return;
         if (order.Checkpoints && checkpoint.Task.IsCompleted && nowMs - checkpoint.AtMs >= IntervalMs)
-            checkpoint = (instance.Jobs.Run("the checkpoint that frees space",
-                () => ActionOutcome.OfAsync(async () => new((await instance.Commands.CheckpointAsync(ending)).Error))), nowMs);
+            checkpoint = (instance.Jobs.Run("the checkpoint that frees space", () => ActionOutcome.OfAsync(CheckpointAsync)), nowMs);
         if (round.Task.IsCompleted && (nowMs - round.AtMs >= IntervalMs || (order != round.Order && !order.Remove.IsEmpty)))
             round = (instance.Jobs.Run("the check of the free space", () => RoundAsync(order)), order, nowMs);
+    }
+
+    private async Task<ActionOutcome> CheckpointAsync()
+    {
+        TemporaryFiles.RemoveFailedRestore(instance.Settings.DataDir);
+        return new((await instance.Commands.CheckpointAsync(ending)).Error);
     }
 
     private async Task RoundAsync(SpaceOrder order)
@@ -68,6 +73,7 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
     {
         var reserve = SpaceReserve.ForWal(instance.Settings.DataDir);
         if (order.FillsReserve) reserve.Fill();
+        if (order.ReadsWal) TemporaryFiles.RemoveFailedRestore(instance.Settings.DataDir);
         if (!order.MakesRoom) return;
         reserve.Use();
         TemporaryFiles.Remove(instance.Settings.DataDir, () => StaysStopped() is not null);

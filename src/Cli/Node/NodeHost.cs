@@ -124,7 +124,11 @@ public static class NodeHost
     {
         if (node.Postgresql is not { } postgres) return;
         Task.WhenAll(
-            Task.Run(SpaceReserve.ForWal(postgres.DataDirectory).Use),
+            Task.Run(() =>
+            {
+                TemporaryFiles.RemoveFailedRestore(postgres.DataDirectory);
+                SpaceReserve.ForWal(postgres.DataDirectory).Use();
+            }),
             Task.Run(SpaceReserve.ForDirectoryWork(postgres.StateDirectory).Use)).Wait(StuckLook);
     }
 

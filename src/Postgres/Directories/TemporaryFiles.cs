@@ -1,9 +1,27 @@
 namespace Patroni.Raft.Postgres.Directories;
 
-/// <summary>The temporary files that a crash leaves. PostgreSQL deletes them at its next start, which needs free space.</summary>
+/// <summary>The temporary files that a crash or a full disk leaves. PostgreSQL needs free space before it deletes them.</summary>
 public static class TemporaryFiles
 {
-    private const string Prefix = "pgsql_tmp";
+    private const string Prefix = "pgsql_tmp", Restored = "RECOVERYXLOG*";
+
+    /// <summary>
+    /// Deletes the segment that <c>restore_command</c> was writing when the disk became full. That file holds the last
+    /// bytes until the next call, which takes them again. Meanwhile logins fail, and a restartpoint ends in a PANIC.
+    /// This is safe beside a running standby, which asks for the segment again.
+    /// </summary>
+    public static void RemoveFailedRestore(string dataDir)
+    {
+        string wal = Path.Combine(dataDir, "pg_wal");
+        try
+        {
+            if (SpaceReserve.IsExhausted(wal)) Array.ForEach(Directory.GetFiles(wal, Restored), File.Delete);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // There may be no data directory yet. The disk probe reports a disk that fails.
+        }
+    }
 
     /// <summary>Deletes the files of queries and the incomplete WAL segments.</summary>
     /// <param name="dataDir">The data directory.</param>
@@ -14,7 +32,7 @@ public static class TemporaryFiles
         // A process id follows the prefix. The agent keeps a mark of its own in the same directory.
         string[] paths =
         [
-            .. Directory.GetFiles(wal, "RECOVERYXLOG*"), .. Directory.GetFiles(wal, "xlogtemp.*"),
+            .. Directory.GetFiles(wal, Restored), .. Directory.GetFiles(wal, "xlogtemp.*"),
             .. (Directory.Exists(queries) ? Directory.GetFileSystemEntries(queries, Prefix + "*") : [])
                 .Where(static path => char.IsAsciiDigit(Path.GetFileName(path).ElementAtOrDefault(Prefix.Length))),
         ];

@@ -45,7 +45,9 @@ public static class DiskDecisions
         bool leads = view.State.Leader == view.Self, isRetained = !leads && SpaceRules.AwaitsRelease(view);
         if (view.Server is not ServerStopped)
         {
-            return isRetained && view.Server is StandbyServer { IsStreaming: false } or ServerStarting && !RetryRules.TooSoon(view, ActionKind.Stop)
+            bool isUseless = (isRetained && view.Server is StandbyServer { IsStreaming: false } or ServerStarting)
+                || (!leads && SpaceRules.FailsLogins(view));
+            return isUseless && !RetryRules.TooSoon(view, ActionKind.Stop)
                 ? Decision.Do(NodeRule.DiskStop, $"{reason}; stopping PostgreSQL, which cannot receive WAL", new RunAction(new StopAction(false)))
                 : null;
         }

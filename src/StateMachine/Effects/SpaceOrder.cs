@@ -10,7 +10,7 @@ public sealed record SpaceOrder
     public bool FillsReserve { get; init; }
     /// <summary>Whether to delete temporary files and recycled segments, and to use the reserve if needed. PostgreSQL is stopped.</summary>
     public bool MakesRoom { get; init; }
-    /// <summary>Whether to read <see cref="Observations.StoredWal"/>.</summary>
+    /// <summary>Whether to read <see cref="Observations.StoredWal"/>, and to delete a restored segment that did not fit.</summary>
     public bool ReadsWal { get; init; }
     /// <summary>A fork before which to search for the last checkpoint; null for no search.</summary>
     public TimelineFork? Fork { get; init; }

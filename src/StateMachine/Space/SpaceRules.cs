@@ -20,6 +20,9 @@ public static class SpaceRules
     /// <summary>With room for fewer segments, checkpoints are requested whatever takes the space.</summary>
     private const int TightSegments = 8;
 
+    /// <summary>The time that the work beside a running standby gets to make logins possible again.</summary>
+    private const long FailingLoginsMs = 10_000;
+
     /// <summary>The order; null if there is nothing to do, or the data directory must be left alone.</summary>
     public static SpaceOrder? OrderOf(NodeView view)
     {
@@ -53,6 +56,14 @@ public static class SpaceRules
     /// <summary>Whether the WAL volume is full, and the agent has WAL to archive.</summary>
     internal static bool AwaitsArchive(NodeView view) =>
         IsWalFull(view) && ArchiveState.Of(view.State) is not null && LowSpace.UnarchivedFiles(view.Observed) >= LowSpace.NotableSegments;
+
+    /// <summary>
+    /// Whether a standby fails logins because its WAL volume is full. The first login after a start must write
+    /// <c>pg_internal.init</c>. That failure is an internal error in older versions, and <c>disk_full</c> in newer ones.
+    /// </summary>
+    internal static bool FailsLogins(NodeView view) =>
+        IsWalFull(view) && view.Server is ServerRefusing { Role: PostgresRole.Replica, SqlState: "XX000" or "53100" } refusing
+        && view.NowMs - refusing.SinceMs >= FailingLoginsMs;
 
     /// <summary>Whether the agent is about to free space on a full disk.</summary>
     internal static bool IsCleaning(NodeView view) =>

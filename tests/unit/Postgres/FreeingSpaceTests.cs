@@ -58,6 +58,15 @@ public sealed class FreeingSpaceTests : IDisposable
         Assert.Equal([mark], temporary.Append(mark).Where(File.Exists));
     }
 
+    [Fact]
+    public void A_restored_segment_stays_while_space_is_free()
+    {
+        string restored = Touch("pg_wal/RECOVERYXLOG");
+        TemporaryFiles.RemoveFailedRestore(root);
+        TemporaryFiles.RemoveFailedRestore(Path.Combine(root, "absent"));
+        Assert.True(File.Exists(restored));
+    }
+
     [Theory]
     [InlineData(2, true)]
     [InlineData(7, false)]

@@ -4,6 +4,7 @@ using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Space;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 using static Patroni.Raft.UnitTests.StateMachine.ArchiveViews;
@@ -114,6 +115,19 @@ public sealed class SpaceRulesTests
         Assert.Equal("disk.wait", RuleOf(View(retained)));
         Assert.Equal("disk.wait", RuleOf(View(Stored)));
         Assert.Equal("follow.start", RuleOf(View(new())));
+    }
+
+    [Theory]
+    [InlineData("XX000", 10_000, 0, true)]
+    [InlineData("53100", 10_000, 0, true)]
+    [InlineData("XX000", 9_000, 0, false)]
+    [InlineData("28P01", 10_000, 0, false)]
+    [InlineData("XX000", 10_000, 900, false)]
+    public void A_standby_is_stopped_if_a_full_wal_volume_fails_its_logins(string sqlState, long forMs, long walFree, bool stops)
+    {
+        var refusing = new ServerRefusing(PostgresRole.Replica, sqlState, "could not write init file", 100_000 - forMs);
+        NodeView view = View(new(), refusing).WithNowMs(100_000).WithSpace(Disk(walFree, dataFree: 0));
+        Assert.Equal(stops ? "disk.stop" : "follow.refused", RuleOf(view));
     }
 
     [Fact]
