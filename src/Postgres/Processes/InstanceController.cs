@@ -19,6 +19,7 @@ public sealed partial class InstanceController : IDisposable
     private const int LogRead = 16 * 1024;
     private static readonly TimeSpan CollectorLimit = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan DeadlockInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan OrphanLimit = TimeSpan.FromSeconds(2);
 
     private readonly ShutdownDeadlock deadlock = new();
     private readonly Lock gate = new();
@@ -287,6 +288,7 @@ public sealed partial class InstanceController : IDisposable
             if (!running.HasExited) return new StopResult.TimedOut(Scan());
         }
         TimeSpan gone = Stopwatch.GetElapsedTime(begin);
+        bool mayKill = running is not null;
         InstanceProcesses left;
         do
         {
@@ -294,6 +296,13 @@ public sealed partial class InstanceController : IDisposable
             {
                 LogStopped(DataDir, Stopwatch.GetElapsedTime(begin).TotalMilliseconds);
                 return new StopResult.Stopped(proof, gone, Stopwatch.GetElapsedTime(begin));
+            }
+            // A shutdown signals restore_command, but does not wait for it. The command can miss that signal, or hang.
+            if (mayKill && Stopwatch.GetElapsedTime(begin) - gone >= OrphanLimit)
+            {
+                mayKill = false;
+                LogOrphans(left.ToString());
+                await FenceAsync(OrphanLimit);
             }
             await Task.Delay(ScanPause, cancellation);
         }
@@ -422,6 +431,8 @@ public sealed partial class InstanceController : IDisposable
     [LoggerMessage(Level = LogLevel.Warning,
         Message = "Postmaster {Pid} cannot finish a fast shutdown after a crash; requesting an immediate shutdown")]
     private partial void LogDeadlock(int pid);
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The postmaster has exited; killing its remaining processes: {Left}")]
+    private partial void LogOrphans(string left);
     [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL in {DataDir} stopped after {ElapsedMs:F1} ms")]
     private partial void LogStopped(string dataDir, double elapsedMs);
     [LoggerMessage(Level = LogLevel.Warning, Message = "Fenced PostgreSQL in {DataDir}: killed all {Killed} processes in "

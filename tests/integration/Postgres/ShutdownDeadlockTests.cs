@@ -35,6 +35,23 @@ public sealed class ShutdownDeadlockTests
         Assert.NotEqual(ClusterRunState.ShutDownInRecovery, (await server.ControlAsync()).State);
     }
 
+    [Fact]
+    public async Task Restore_command_that_outlives_the_postmaster_does_not_block_the_shutdown()
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("orphan");
+        await server.StopAsync();
+        await server.StartAsync(LaunchMode.Standby);
+        string held = Path.Combine(server.Root, "held");
+        await server.SqlAsync($"ALTER SYSTEM SET restore_command = 'trap \"\" TERM; touch {held}; exec sleep 600'");
+        server.Controller.Reload();
+        await Wait.UntilAsync("the call of the command", () => File.Exists(held));
+
+        Assert.IsType<StopResult.Stopped>(await server.Controller.StopAsync(StopMode.Fast, TimeSpan.FromSeconds(60)));
+
+        Assert.Empty(ProcessControl.WorkingIn(server.Settings.DataDir));
+        Assert.Equal(ClusterRunState.ShutDownInRecovery, (await server.ControlAsync()).State);
+    }
+
     [Theory]
     [InlineData("checkpointer")]
     [InlineData("background writer")]
