@@ -105,7 +105,7 @@ public static class WalOrigin
         string received = $"this member received WAL of timeline {newest} while it was set to follow timeline {known.Timeline} of epoch {known.Epoch}";
         if (known.Epoch.Generation != view.State.Generation) return $"{received}; the origin of that WAL is unknown, because the Raft group was re-created later";
         if (!HistoryReachesBackTo(view.State, known)) return $"{received}; the origin of that WAL is unknown, because the cluster's records no longer go back that far";
-        return UnpromotedSince(view.State, known.Epoch, latest.Epoch) is { } unpromoted
+        return UnpromotedSince(view.State, known.Epoch, latest.Epoch, newest) is { } unpromoted
             ? $"{received}; the origin of that WAL is unknown, because epoch {unpromoted} ended without a recorded promotion"
             : null;
     }
@@ -140,15 +140,26 @@ public static class WalOrigin
     /// <summary>Whether the mark is written anew, so that the history still reaches back to it if this agent hears nothing for long.</summary>
     internal static bool GrowsOld(ClusterState state, FollowMark known) => state.EventCount - known.Events > MaximumUntold;
 
-    internal static Epoch? UnpromotedSince(ClusterState state, Epoch after, Epoch before)
+    /// <summary>The first epoch between two others that may have created a timeline, or an earlier one, without a record.</summary>
+    internal static Epoch? UnpromotedSince(ClusterState state, Epoch after, Epoch before, TimelineId timeline)
     {
         foreach (EventRecord record in state.Events)
         {
+            if (record.Event is LeaderElected election && CreatesOnlyLater(state, election, timeline)) continue;
             Epoch? begun = record.Event switch { LeaderElected { Follows: false } elected => elected.Epoch, FollowingEnded ended => ended.Epoch, _ => null };
             if (begun is { } epoch && epoch > after && epoch < before && !state.RecordsPromotion(epoch)) return epoch;
         }
         return null;
     }
+
+    /// <summary>
+    /// Whether the winner stood on the last recorded timeline, and that is the given one or a later one. A promotion
+    /// always takes a higher number than that of its own timeline.
+    /// </summary>
+    private static bool CreatesOnlyLater(ClusterState state, LeaderElected election, TimelineId timeline) =>
+        state.Lineage.LastOrDefault(promotion => promotion.Epoch < election.Epoch) is { } recorded
+        && recorded.Timeline >= timeline
+        && election.Candidates.Any(candidate => candidate.Node == election.Winner && candidate.Timeline == recorded.Timeline);
 
     /// <summary>
     /// Whether the log knows two timelines of this number, one that a remote primary made and one that the cluster made itself since it left that one: the new

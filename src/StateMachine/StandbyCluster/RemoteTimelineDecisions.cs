@@ -46,7 +46,7 @@ internal static class RemoteTimelineDecisions
         Epoch before = Epoch.None;
         foreach (Promotion promotion in state.Lineage)
         {
-            if (promotion.Timeline == timeline) return WalOrigin.UnpromotedSince(state, before, promotion.Epoch) is not null;
+            if (promotion.Timeline == timeline) return WalOrigin.UnpromotedSince(state, before, promotion.Epoch, timeline) is not null;
             before = promotion.Epoch;
         }
         return false;

@@ -100,6 +100,25 @@ public sealed class FollowMarkTests
         Assert.Equal("follow.start", NodeDecisions.Decide(Stopped(first, 3)).Rule);
     }
 
+    [Theory]
+    [InlineData(false, 3, "follow.start")]
+    [InlineData(false, 4, "rejoin.clone")]
+    [InlineData(true, 3, "rejoin.clone")]
+    public void A_failed_promotion_from_a_recorded_timeline_raises_doubt_only_about_later_ones(
+        bool hasEarlierFailure, uint newestWal, string rule)
+    {
+        if (hasEarlierFailure) ElectedAndNeverRecorded();
+        AnotherIsRecorded();
+        for (int election = 0; election < 2; election++)
+        {
+            cluster.Expire();
+            Elect("b", 3, 1600);
+            cluster.Renew(1600);
+        }
+        cluster.Promote(4, 3, 1600);
+        Assert.Equal(rule, NodeDecisions.Decide(Stopped(first, newestWal)).Rule);
+    }
+
     [Fact]
     public void Nobody_is_judged_before_another_promotion_is_recorded()
     {
