@@ -86,19 +86,23 @@ public sealed class FullDiskTests : IAsyncLifetime
         (ChaosNode primary, ChaosNode node) = (await Cluster.PrimaryAsync(), await Cluster.ReplicaAsync());
         await Wait.UntilAsync($"{node.Name} to use the archive",
             () => node.SqlAsync<bool>("SELECT current_setting('restore_command') <> ''"));
-        await node.SqlAsync("CHECKPOINT");
+        await node.SqlAsync<object>("CHECKPOINT");
+        // A restored segment that replaces a recycled one takes no space.
+        string current = await primary.SqlAsync<string>("SELECT pg_walfile_name(pg_current_wal_lsn())");
+        long recycled = await node.SqlAsync<long>(
+            $"SELECT count(*) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{{24}}$' AND name COLLATE \"C\" > '{current}'");
         node.Freeze();
-        await primary.SqlAsync(
+        await primary.SqlAsync<object>(
             $"SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE application_name = '{node.Name}'");
-        for (int segment = 0; segment < 20; segment++)
-        {
-            await primary.SqlAsync("SELECT pg_switch_wal()");
-            await primary.SqlAsync("CHECKPOINT");
-        }
+        for (int segment = 0; segment < recycled + 14; segment++)
+            await primary.SqlAsync<object>("SELECT pg_switch_wal(); CHECKPOINT");
+        // With this row, a report from before the freeze cannot pass for a recovery.
+        int rows = site.Acknowledged.Count;
+        await site.WriteUntilAsync("a further row", () => Task.FromResult(site.Acknowledged.Count > rows));
         await Wait.UntilAsync("the WAL to be archived", () => primary.SqlAsync<bool>(
             "SELECT count(*) = 0 FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"));
         node.DataDisk.Fill(leaveMegabytes: 120);
-        // The agent stays stopped, because it would often request a restartpoint just in time.
+        // The agent stays frozen, because it would often request a restartpoint just in time.
         foreach (int process in node.PostgresProcesses) ProcessControl.Signal(process, ProcessControl.SigCont);
         await Wait.UntilAsync("the download to take the last bytes",
             () => Task.FromResult(new DriveInfo(node.DataDisk.Path).AvailableFreeSpace == 0));

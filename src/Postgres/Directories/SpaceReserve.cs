@@ -1,3 +1,5 @@
+using Patroni.Raft.StateMachine.Space;
+
 namespace Patroni.Raft.Postgres.Directories;
 
 /// <summary>
@@ -47,13 +49,10 @@ public sealed class SpaceReserve
     /// <summary>Releases one step, if almost nothing is free.</summary>
     public void Use() => Try(() =>
     {
-        if (!File.Exists(path) || !IsExhausted(path)) return;
+        if (!File.Exists(path) || new DriveInfo(path).AvailableFreeSpace >= SpaceRules.ExhaustedBytes) return;
         using var file = new FileStream(path, FileMode.Open, FileAccess.Write);
         file.SetLength(Math.Max(0, file.Length - StepBytes));
     });
-
-    /// <summary>Whether almost nothing is free on the volume of a path.</summary>
-    internal static bool IsExhausted(string path) => new DriveInfo(path).AvailableFreeSpace < StepBytes / 2;
 
     private static void Try(Action change)
     {

@@ -37,7 +37,10 @@ public static class DiskDecisions
         return null;
     }
 
-    /// <summary>Keeps PostgreSQL stopped while the agent frees a full disk. A server that still serves as primary or streams is left running.</summary>
+    /// <summary>
+    /// Keeps PostgreSQL stopped while the agent frees a full disk. A primary, and a standby that is known to stream, are
+    /// left running.
+    /// </summary>
     internal static Decision? AwaitSpace(NodeView view)
     {
         if (view.Memory.Disks.Data.State != DiskState.Full || view.State.Settings.Pause) return null;
@@ -45,10 +48,11 @@ public static class DiskDecisions
         bool leads = view.State.Leader == view.Self, isRetained = !leads && SpaceRules.AwaitsRelease(view);
         if (view.Server is not ServerStopped)
         {
-            bool isUseless = (isRetained && view.Server is StandbyServer { IsStreaming: false } or ServerStarting)
-                || (!leads && SpaceRules.FailsLogins(view));
-            return isUseless && !RetryRules.TooSoon(view, ActionKind.Stop)
-                ? Decision.Do(NodeRule.DiskStop, $"{reason}; stopping PostgreSQL, which cannot receive WAL", new RunAction(new StopAction(false)))
+            string? failure = isRetained && view.Server is StandbyServer { IsStreaming: false } or ServerStarting ? "cannot receive WAL"
+                : !leads && SpaceRules.FailsLogins(view) ? "rejects all logins"
+                : null;
+            return failure is not null && !RetryRules.TooSoon(view, ActionKind.Stop)
+                ? Decision.Do(NodeRule.DiskStop, $"{reason}; stopping PostgreSQL, which {failure}", new RunAction(new StopAction(false)))
                 : null;
         }
         // The agent archives a former primary's WAL only without the lease.

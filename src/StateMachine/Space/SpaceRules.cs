@@ -14,13 +14,16 @@ namespace Patroni.Raft.StateMachine.Space;
 /// </summary>
 public static class SpaceRules
 {
+    /// <summary>With less free space, even the small writes of the agent and of a login may fail.</summary>
+    public const long ExhaustedBytes = 1L << 20;
+
     /// <summary>The reserve is allocated between these amounts of free space: a large volume needs none yet, and a tiny one cannot spare it.</summary>
     private const long ReserveFromBytes = 128L << 20, ReserveUntilBytes = 4L << 30;
 
     /// <summary>With room for fewer segments, checkpoints are requested whatever takes the space.</summary>
     private const int TightSegments = 8;
 
-    /// <summary>The time that the work beside a running standby gets to make logins possible again.</summary>
+    /// <summary>How long logins may fail before the agent stops the standby.</summary>
     private const long FailingLoginsMs = 10_000;
 
     /// <summary>The order; null if there is nothing to do, or the data directory must be left alone.</summary>
@@ -58,11 +61,12 @@ public static class SpaceRules
         IsWalFull(view) && ArchiveState.Of(view.State) is not null && LowSpace.UnarchivedFiles(view.Observed) >= LowSpace.NotableSegments;
 
     /// <summary>
-    /// Whether a standby fails logins because its WAL volume is full. The first login after a start must write
-    /// <c>pg_internal.init</c>. That failure is an internal error in older versions, and <c>disk_full</c> in newer ones.
+    /// Whether a standby fails logins because the volume of its data and WAL is full. The first login after a start
+    /// must write <c>pg_internal.init</c>. Its SQLSTATE is <c>internal_error</c> or <c>disk_full</c>, by version.
     /// </summary>
     internal static bool FailsLogins(NodeView view) =>
-        IsWalFull(view) && view.Server is ServerRefusing { Role: PostgresRole.Replica, SqlState: "XX000" or "53100" } refusing
+        IsWalFull(view) && view.Memory.Disks.Data.Volumes is { Data.FreeBytes: < ExhaustedBytes }
+        && view.Server is ServerRefusing { Role: PostgresRole.Replica, SqlState: "XX000" or "53100" } refusing
         && view.NowMs - refusing.SinceMs >= FailingLoginsMs;
 
     /// <summary>Whether the agent is about to free space on a full disk.</summary>

@@ -58,13 +58,18 @@ public sealed class FreeingSpaceTests : IDisposable
         Assert.Equal([mark], temporary.Append(mark).Where(File.Exists));
     }
 
-    [Fact]
-    public void A_restored_segment_stays_while_space_is_free()
+    [Theory]
+    [InlineData(20, 0)]
+    [InlineData(8192, SegmentBytes - 8192)]
+    [InlineData(SegmentBytes, 0)]
+    public void A_restored_segment_names_its_size_and_stays_while_space_is_free(int length, long missing)
     {
         string restored = Touch("pg_wal/RECOVERYXLOG");
+        byte[] content = [.. new byte[32], .. BitConverter.GetBytes(SegmentBytes), .. new byte[SegmentBytes]];
+        File.WriteAllBytes(restored, content[..length]);
         TemporaryFiles.RemoveFailedRestore(root);
         TemporaryFiles.RemoveFailedRestore(Path.Combine(root, "absent"));
-        Assert.True(File.Exists(restored));
+        Assert.Equal(missing, TemporaryFiles.MissingBytes(restored));
     }
 
     [Theory]

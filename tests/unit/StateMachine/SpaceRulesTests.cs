@@ -118,15 +118,17 @@ public sealed class SpaceRulesTests
     }
 
     [Theory]
-    [InlineData("XX000", 10_000, 0, true)]
-    [InlineData("53100", 10_000, 0, true)]
-    [InlineData("XX000", 9_000, 0, false)]
-    [InlineData("28P01", 10_000, 0, false)]
-    [InlineData("XX000", 10_000, 900, false)]
-    public void A_standby_is_stopped_if_a_full_wal_volume_fails_its_logins(string sqlState, long forMs, long walFree, bool stops)
+    [InlineData("XX000", 10_000, 0, 0, true)]
+    [InlineData("53100", 10_000, 0, 0, true)]
+    [InlineData("XX000", 9_000, 0, 0, false)]
+    [InlineData("28P01", 10_000, 0, 0, false)]
+    [InlineData("XX000", 10_000, 900, 0, false)]
+    [InlineData("XX000", 10_000, 0, 900, false)]
+    [InlineData("XX000", 10_000, 5, 5, false)]
+    public void A_standby_is_stopped_if_a_full_disk_fails_its_logins(string sqlState, long forMs, long walFree, long dataFree, bool stops)
     {
         var refusing = new ServerRefusing(PostgresRole.Replica, sqlState, "could not write init file", 100_000 - forMs);
-        NodeView view = View(new(), refusing).WithNowMs(100_000).WithSpace(Disk(walFree, dataFree: 0));
+        NodeView view = View(new(), refusing).WithNowMs(100_000).WithSpace(Disk(walFree, dataFree: dataFree));
         Assert.Equal(stops ? "disk.stop" : "follow.refused", RuleOf(view));
     }
 
