@@ -270,7 +270,8 @@ public sealed partial class InstanceController : IDisposable
     }
 
     /// <summary>
-    /// Stops and verifies. On timeout nothing more is done: the caller decides between patience, <see cref="StopMode.Immediate"/> and a fence.
+    /// Stops and verifies, and kills the processes that outlive the postmaster. On timeout nothing more is done: the
+    /// caller decides between patience, <see cref="StopMode.Immediate"/> and a fence.
     /// </summary>
     public async Task<StopResult> StopAsync(StopMode mode, TimeSpan timeout, CancellationToken cancellation = default)
     {
@@ -298,7 +299,8 @@ public sealed partial class InstanceController : IDisposable
                 return new StopResult.Stopped(proof, gone, Stopwatch.GetElapsedTime(begin));
             }
             // A shutdown signals restore_command, but does not wait for it. The command can miss that signal, or hang.
-            if (mayKill && Stopwatch.GetElapsedTime(begin) - gone >= OrphanLimit)
+            // The logging collector alone is left to an archive_command that continues, and still writes to its pipe.
+            if (mayKill && left.All is not ([] or [{ IsServer: true }]) && Stopwatch.GetElapsedTime(begin) - gone >= OrphanLimit)
             {
                 mayKill = false;
                 LogOrphans(left.ToString());

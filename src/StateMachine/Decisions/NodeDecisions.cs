@@ -50,7 +50,7 @@ public static class NodeDecisions
         new("An operator stopped the cluster.", ClusterStopDecisions.WhenStopped),
         new("The member is a synchronous standby, and the primary is down.", PledgeDecisions.Pledge),
         new("An operator requested a restart or a re-clone.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Requested(view))),
-        new("The disk is full of WAL that can be released without PostgreSQL, or so full that logins fail.", DiskDecisions.AwaitSpace),
+        new("The disk is full of WAL that can be released without PostgreSQL, or is so full that logins fail.", DiskDecisions.AwaitSpace),
         new("Poolers are paused for a switchover from this member.", PoolerDecisions.StayDown),
         new("The member's data is diverged, and the member replicates or holds the lease.", DivergedDataDecisions.Withdraw),
         new("The cluster is a standby cluster.", StandbyClusterDecisions.InStandbyCluster),
