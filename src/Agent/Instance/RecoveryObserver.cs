@@ -18,7 +18,7 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
     internal async Task<Observation> CompleteAsync(Observation seen, CancellationToken cancellation)
     {
         if (seen.Data is not PresentData data) return seen;
-        if (seen.Server is ServerStopped) return With(seen, RecoveryView.None with { HasStrayHistory = HasStrayHistory(data, data.Timeline) });
+        if (seen.Server is ServerStopped) return With(seen, OfStopped(data));
         if (instance.Controller.Current is not { } postmaster) return seen;
         instance.Recovery.Configured(new ArchiveOverrides(instance.Settings).Has(ArchiveOverrides.NoRestore));
         if (seen.Server is not StandbyServer && PostmasterPidFile.Read(instance.Settings.DataDir) is { } file && file.Pid == postmaster.Pid)
@@ -38,6 +38,12 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
     }
 
     private static Observation With(Observation seen, RecoveryView recovery) => seen with { Server = seen.Server with { Recovery = recovery } };
+
+    private RecoveryView OfStopped(PresentData data) => RecoveryView.None with
+    {
+        HasStrayHistory = HasStrayHistory(data, data.Timeline),
+        UnreachedFork = data.NewestWal > data.Timeline ? new ForeignTimelines(instance.Settings).UnreachedFork(data.NewestWal) : null,
+    };
 
     private async Task<LocalWalEnd?> ReadEndAsync(CancellationToken cancellation) =>
         instance.Configuration.HasNoUpstream()

@@ -3,6 +3,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -32,6 +33,13 @@ public sealed class ForeignTimelines(PostgresSettings settings)
 
     /// <summary>Whether <c>pg_wal</c> holds a segment of a later timeline.</summary>
     public bool HasWalAbove(TimelineId timeline) => Divergence.TimelinesInWal(settings.DataDir).Any(number => number > timeline.Value);
+
+    /// <summary>Where a timeline begins, if <c>pg_wal</c> holds its history file, but no segment of it or of a later one.</summary>
+    public TimelineFork? UnreachedFork(TimelineId timeline) =>
+        DurableFile.ReadOrNull(FileOf(timeline)) is { } text
+        && TimelineHistory.Parse(timeline, text)?.Ancestors is [.., var parent] && !HasWalAbove(new(timeline.Value - 1))
+            ? new(parent.Timeline, parent.SwitchPoint)
+            : null;
 
     /// <summary>
     /// Prepares the start of a stopped standby, and returns the timeline that it must be fixed to; null when the latest timeline is the right one. History

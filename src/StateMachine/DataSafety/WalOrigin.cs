@@ -105,7 +105,8 @@ public static class WalOrigin
         string received = $"this member received WAL of timeline {newest} while it was set to follow timeline {known.Timeline} of epoch {known.Epoch}";
         if (known.Epoch.Generation != view.State.Generation) return $"{received}; the origin of that WAL is unknown, because the Raft group was re-created later";
         if (!HistoryReachesBackTo(view.State, known)) return $"{received}; the origin of that WAL is unknown, because the cluster's records no longer go back that far";
-        return UnpromotedSince(view.State, known.Epoch, latest.Epoch, newest) is { } unpromoted
+        TimelineId doubtful = HasOnlyRecordedHistory(view, newest) ? new(newest.Value - 1) : newest;
+        return doubtful > known.Timeline && UnpromotedSince(view.State, known.Epoch, latest.Epoch, doubtful) is { } unpromoted
             ? $"{received}; the origin of that WAL is unknown, because epoch {unpromoted} ended without a recorded promotion"
             : null;
     }
@@ -134,13 +135,24 @@ public static class WalOrigin
         return running > stored ? running : stored;
     }
 
+    /// <summary>
+    /// Whether the member has only the history file of a timeline, and that file agrees with the recorded promotion. A
+    /// standby fetches it from the archive long before it reaches the timeline. Its origin then makes no difference.
+    /// </summary>
+    private static bool HasOnlyRecordedHistory(NodeView view, TimelineId timeline) =>
+        view.Server.Recovery.UnreachedFork is { } fork && view.State.Lineage.Any(promotion =>
+            (promotion.Timeline, promotion.ParentTimeline, promotion.ForkLsn) == (timeline, fork.Timeline, fork.SwitchLsn));
+
     private static bool HistoryReachesBackTo(ClusterState state, FollowMark known) =>
         state.EventCount - state.Events.Length <= known.Events;
 
     /// <summary>Whether the mark is written anew, so that the history still reaches back to it if this agent hears nothing for long.</summary>
     internal static bool GrowsOld(ClusterState state, FollowMark known) => state.EventCount - known.Events > MaximumUntold;
 
-    /// <summary>The first epoch between two others that may have created a timeline, or an earlier one, without a record.</summary>
+    /// <summary>
+    /// The first epoch between <paramref name="after"/> and <paramref name="before"/> whose unrecorded promotion may
+    /// have created <paramref name="timeline"/> or a lower timeline.
+    /// </summary>
     internal static Epoch? UnpromotedSince(ClusterState state, Epoch after, Epoch before, TimelineId timeline)
     {
         foreach (EventRecord record in state.Events)
@@ -153,8 +165,8 @@ public static class WalOrigin
     }
 
     /// <summary>
-    /// Whether the winner stood on the last recorded timeline, and that is the given one or a later one. A promotion
-    /// always takes a higher number than that of its own timeline.
+    /// Whether an election can create only timelines above <paramref name="timeline"/>. A promotion takes a higher number
+    /// than the timeline on which the winner stood. That number counts only if it is the recorded one.
     /// </summary>
     private static bool CreatesOnlyLater(ClusterState state, LeaderElected election, TimelineId timeline) =>
         state.Lineage.LastOrDefault(promotion => promotion.Epoch < election.Epoch) is { } recorded

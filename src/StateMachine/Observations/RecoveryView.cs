@@ -35,6 +35,12 @@ public sealed record RecoveryView
     public bool HasStrayHistory { get; init; }
 
     /// <summary>
+    /// Where the timeline <see cref="PresentData.NewestWal"/> begins, if PostgreSQL is stopped and has only the history
+    /// file of that timeline; otherwise null.
+    /// </summary>
+    public TimelineFork? UnreachedFork { get; init; }
+
+    /// <summary>
     /// What this look found in the WAL files; null if it has not read them. See <see cref="Effects.ReadWal"/>.
     /// </summary>
     public ReadableWal? Readable { get; init; }

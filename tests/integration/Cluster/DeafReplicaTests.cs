@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
-using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
@@ -56,7 +55,8 @@ public sealed class DeafReplicaTests
         old.SignalAgent(ProcessControl.SigStop);
         System.IO.File.Delete(File(old, "holds"));
         System.IO.File.Delete(File(next, "refuses"));
-        await Wait.UntilAsync("its new timeline on the replica", () => DataDirectory.NewestWal(deaf.DataDirectory) == new TimelineId(2));
+        await Wait.UntilAsync("WAL of its new timeline on the replica",
+            () => Directory.GetFiles(Path.Combine(deaf.DataDirectory, "pg_wal"), "0000000200000000*").Length > 0);
         await Wait.UntilAsync("the guard to end it", () => old.PostgresProcesses.Count == 0);
         old.Crash();
         Directory.Delete(old.DataDirectory, recursive: true);

@@ -119,6 +119,18 @@ public sealed class FollowMarkTests
         Assert.Equal(rule, NodeDecisions.Decide(Stopped(first, newestWal)).Rule);
     }
 
+    [Theory]
+    [InlineData(2, 1500, "follow.start")]
+    [InlineData(2, 1450, "rejoin.clone")]
+    [InlineData(1, 1500, "rejoin.clone")]
+    public void A_history_file_without_wal_raises_no_doubt_if_it_agrees_with_the_record(uint parent, ulong fork, string rule)
+    {
+        ElectedAndNeverRecorded();
+        AnotherIsRecorded();
+        var stopped = new ServerStopped { Recovery = RecoveryView.None with { UnreachedFork = Fork(parent, fork) } };
+        Assert.Equal(rule, NodeDecisions.Decide(Stopped(first, 3).WithServer(stopped)).Rule);
+    }
+
     [Fact]
     public void Nobody_is_judged_before_another_promotion_is_recorded()
     {
