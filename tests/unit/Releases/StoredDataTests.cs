@@ -142,6 +142,12 @@ public sealed class StoredDataTests
                 case "loaded-pg_hba.conf":
                     Assert.Equal(File.ReadAllText(file), new LastStart(settings).AccessRules);
                     break;
+                case "generated-postgresql.conf" or "generated-pg_hba.conf":
+                    string edited = release[Path.GetFileName(file)["generated-".Length..]];
+                    File.WriteAllText(edited, File.ReadAllText(file) + "an edit\n");
+                    (string[] added, string[] removed) = new GeneratedFiles(settings).FindEdit(edited);
+                    Assert.Equal(("an edit", 0), (Assert.Single(added), removed.Length));
+                    break;
                 default:
                     Assert.Fail($"Release {commit} wrote {Path.GetFileName(file)} to the state directory. Read the file in this test.");
                     break;
