@@ -81,6 +81,9 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     /// </summary>
     internal Lsn? NextRecordEnd { get; private set; }
 
+    /// <summary>How far <see cref="Read"/> has found WAL, including the pages of an incomplete last record.</summary>
+    internal Lsn Reached { get; private set; }
+
     private int Offset => (int)(position % (ulong)page.Length);
     private int PageFlags => BitConverter.ToUInt16(page, 2);
     // XLP_FIRST_IS_OVERWRITE_CONTRECORD. PostgreSQL 19 moved it to a bit that has another meaning in older versions.
@@ -94,8 +97,8 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     /// <summary>The records that begin at or after a position.</summary>
     internal IEnumerable<WalRecord> Read(Lsn from)
     {
-        (position, previous, pageTimeline) = (from.Value, 0, 0);
-        if (!OpenSegment()) yield break;
+        (position, previous, pageTimeline, Reached) = (from.Value, 0, 0, default);
+        if (!OpenSegment(position)) yield break;
         position -= (ulong)Offset;
         // A page may begin with the rest of an earlier record.
         do
@@ -103,16 +106,66 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
             if (!EnterPage()) yield break;
             if ((PageFlags & Continues) == 0) break;
             position += Math.Min(RoundUp(ContinuedBytes, 8), (ulong)(page.Length - Offset));
+            Reached = new(position);
         }
         while (Offset == 0 && ContinuedBytes > page.Length - HeaderOfPage(position - 1));
         // PostgreSQL gives the end of a record that fills its page as the page boundary, without the next header.
         End = new(openTimeline, new(Offset == HeaderOfPage(position) ? position - (ulong)Offset : position));
         while (Next() is { } record)
         {
-            End = new(openTimeline, record.End);
+            (End, Reached) = (new(openTimeline, record.End), record.End);
             if (record.Start >= from) yield return record;
         }
     }
+
+    /// <summary>Whether the WAL between two positions is valid. Otherwise it ends at <see cref="Reached"/>.</summary>
+    internal bool Reaches(Lsn from, Lsn to) => Read(from).Any(record => record.End >= to) || Reached >= to;
+
+    /// <summary>
+    /// How far the files hold WAL without a gap after a position. A failover waits for this, so a segment with a last
+    /// page counts as full, and only the records of the last two pages are read.
+    /// </summary>
+    internal Lsn WrittenEnd(Lsn from)
+    {
+        ulong end = from.Value;
+        // Older files that were copied over the directory leave newer segments behind a gap.
+        while (HasPage(end))
+        {
+            ulong pageBytes = (ulong)page.Length, next = RoundUp(end + 1, (ulong)segmentBytes), last = next - pageBytes;
+            if (!HasPage(last) || !HasPage(next))
+            {
+                for (last = end - (end % pageBytes); last + pageBytes < next && HasPage(last + pageBytes);) last += pageBytes;
+                // The record that switches to the next segment can begin on the page before the last.
+                ulong first = last >= from.Value && HasPage(last - pageBytes) ? last - pageBytes : last;
+                if (!Reaches(new(first), new(next))) return Lsn.Max(new(Math.Max(end, last)), Reached);
+            }
+            end = next;
+        }
+        return new(end);
+    }
+
+    /// <summary>
+    /// Where the record after <paramref name="replayed"/> ends according to its headers, because it can be too long to
+    /// read. The answer is <paramref name="replayed"/> if the WAL up to <paramref name="received"/> contradicts that end,
+    /// and null if the files do not tell.
+    /// </summary>
+    internal Lsn? DeclaredEnd(Lsn replayed, Lsn received)
+    {
+        ulong start = RoundUp(replayed.Value, 8);
+        if (!HasPage(start)) return PathOf(start) is null ? null : replayed;
+        if (start % (ulong)page.Length == 0) start += (ulong)HeaderOfPage(start);
+        if (start + sizeof(uint) > received.Value || !LoadPage(start)) return null;
+        uint length = BitConverter.ToUInt32(page, (int)(start % (ulong)page.Length));
+        if (length < RecordHeader) return replayed;
+        ulong end = Advance(start, length), last = (received.Value - 1) / (ulong)page.Length * (ulong)page.Length;
+        if (end <= received.Value || last <= start) return new(end);
+        if (PathOf(last) is null) return null;
+        // Each page of a long record says how much of the record is still to come.
+        return LoadPage(last) && (PageFlags & Continues) != 0 && Advance(last, ContinuedBytes) == end ? new(end) : replayed;
+    }
+
+    /// <summary>Whether the page with a position is written. Only its header is read.</summary>
+    internal bool HasPage(ulong at) => LoadPage(at, ShortPageHeader);
 
     /// <inheritdoc/>
     public void Dispose() => file?.Dispose();
@@ -175,14 +228,20 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
     {
         bool isLinked = done < 16 || previous == 0 || BitConverter.ToUInt64(head, 8) == previous;
         if (!isLinked || length > LargestRecord) return null;
-        ulong end = position;
-        for (long left = length - done; left > 0;)
-        {
-            int header = HeaderOfPage(end), piece = (int)Math.Min(left, page.Length - header);
-            (end, left) = (end + (ulong)(header + piece), left - piece);
-        }
-        NextRecordEnd = new(end);
+        (NextRecordEnd, Reached) = (new(Advance(position, length - done)), new(position));
         return null;
+    }
+
+    /// <summary>The position after that many bytes of a record, which page headers interrupt.</summary>
+    private ulong Advance(ulong at, long bytes)
+    {
+        while (bytes > 0)
+        {
+            if (at % (ulong)page.Length == 0) at += (ulong)HeaderOfPage(at);
+            long piece = Math.Min(bytes, page.Length - (long)(at % (ulong)page.Length));
+            (at, bytes) = (at + (ulong)piece, bytes - piece);
+        }
+        return at;
     }
 
     /// <summary>
@@ -198,12 +257,21 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
         return BitConverter.ToInt64(head, at + (head[at] == longData ? 5 : 2));
     }
 
-    /// <summary>Loads the page that begins at the position, and skips its header. A page of a recycled segment has another address.</summary>
-    private bool EnterPage()
+    /// <summary>Loads the page with a position, or its first bytes. A page of a recycled segment has another address.</summary>
+    private bool LoadPage(ulong at, int? bytes = null)
     {
         cancellation.ThrowIfCancellationRequested();
-        if (!OpenSegment() || RandomAccess.Read(file!, page, (long)(position % (ulong)segmentBytes)) != page.Length) return false;
-        if (BitConverter.ToUInt64(page, 8) != position) return false;
+        if (!OpenSegment(at)) return false;
+        at -= at % (ulong)page.Length;
+        Span<byte> content = page.AsSpan(0, bytes ?? page.Length);
+        return RandomAccess.Read(file!, content, (long)(at % (ulong)segmentBytes)) == content.Length
+            && BitConverter.ToUInt64(page, 8) == at;
+    }
+
+    /// <summary>Loads the page that begins at the position, and skips its header.</summary>
+    private bool EnterPage()
+    {
+        if (!LoadPage(position)) return false;
         // A segment that is recycled at a timeline switch can keep its address.
         if (BitConverter.ToUInt32(page, 4) < pageTimeline) return false;
         pageTimeline = BitConverter.ToUInt32(page, 4);
@@ -213,23 +281,28 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
 
     private int HeaderOfPage(ulong at) => at % (ulong)segmentBytes < (ulong)page.Length ? LongPageHeader : ShortPageHeader;
 
-    private bool OpenSegment()
+    private bool OpenSegment(ulong at)
     {
-        ulong segment = position - position % (ulong)segmentBytes;
+        ulong segment = at - at % (ulong)segmentBytes;
         if (segment == openSegment) return true;
         Dispose();
         openSegment = ulong.MaxValue;
-        string? FileOf(TimelineId candidate) =>
-            Find(walDirectory, Divergence.SegmentName(candidate, new(segment), segmentBytes));
-        openTimeline = TimelinesOf(segment).FirstOrDefault(candidate => FileOf(candidate) is not null, timeline);
-        if (FileOf(openTimeline) is not { } path) return false;
-        file = File.OpenHandle(path);
+        if (PathOf(segment) is not { } found) return false;
+        (openTimeline, file) = (found.Timeline, File.OpenHandle(found.Path));
         byte[] header = new byte[LongPageHeader];
         if (RandomAccess.Read(file, header, 0) != header.Length || BitConverter.ToUInt64(header, 8) != segment) return false;
         int pageBytes = BitConverter.ToInt32(header, 36);
         if (pageBytes is < 1024 or > 65536 || !BitOperations.IsPow2(pageBytes)) return false;
         (page, openSegment) = (new byte[pageBytes], segment);
         return true;
+    }
+
+    /// <summary>The file that recovery would read for a position; null when there is none.</summary>
+    internal (TimelineId Timeline, string Path)? PathOf(ulong at)
+    {
+        foreach (TimelineId candidate in TimelinesOf(at - at % (ulong)segmentBytes))
+            if (Find(walDirectory, Divergence.SegmentName(candidate, new(at), segmentBytes)) is { } path) return (candidate, path);
+        return null;
     }
 
     /// <summary>The timelines that have begun in or before a segment, newest first.</summary>
