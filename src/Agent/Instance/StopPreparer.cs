@@ -9,9 +9,11 @@ namespace Patroni.Raft.Agent.Instance;
 
 /// <summary>Carries out <see cref="PrepareStop"/> beside the HA loop.</summary>
 /// <param name="instance">The instance.</param>
+/// <param name="lostWal">Makes sure that the checkpoint is written to an intact segment.</param>
 /// <param name="changed">Called when the preparation has ended.</param>
 /// <param name="ending">Cancelled when the agent exits.</param>
-internal sealed partial class StopPreparer(LocalInstance instance, Action changed, CancellationToken ending)
+internal sealed partial class StopPreparer(
+    LocalInstance instance, LostWalManager lostWal, Action changed, CancellationToken ending)
 {
     private static readonly TimeSpan ShortCheckpoint = TimeSpan.FromSeconds(2), ArchiverPoll = TimeSpan.FromMilliseconds(10);
     // A command outlives the server, but a library runs inside it.
@@ -56,6 +58,7 @@ internal sealed partial class StopPreparer(LocalInstance instance, Action change
     /// <summary>Clients dirty new pages during a long checkpoint, so it is repeated for as long as that halves its time.</summary>
     private async Task<ActionOutcome> CheckpointAsync(CancellationToken cancellation)
     {
+        if (await lostWal.LeaveDamagedSegmentsAsync(cancellation) is { } failure) return new(failure);
         for (TimeSpan before = TimeSpan.MaxValue; ;)
         {
             long began = Stopwatch.GetTimestamp();
@@ -82,6 +85,6 @@ internal sealed partial class StopPreparer(LocalInstance instance, Action change
         return true;
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The checkpoint before the shutdown failed: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The checkpoint that prepares PostgreSQL for a stop failed: {Reason}")]
     private static partial void LogFailed(ILogger logger, string reason);
 }

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
@@ -18,6 +19,12 @@ internal sealed class WalFileMonitor(LocalInstance instance)
     /// <summary>A larger backlog is read over several looks, so that the agent keeps observing PostgreSQL.</summary>
     private const long BytesPerLook = 32 * 1024 * 1024;
 
+    /// <summary>An older comparison no longer shows that the upstream's segment is intact.</summary>
+    private const long ComparisonMs = 5_000;
+
+    private readonly BackgroundJob<UpstreamCopy> comparison =
+        instance.Jobs.Create<UpstreamCopy>("the comparison with the upstream's WAL");
+    private (Postmaster?, string, Lsn) compared;
     private volatile bool isRequested;
     private long readMs = -PauseMs;
     private Progress? progress;
@@ -52,7 +59,24 @@ internal sealed class WalFileMonitor(LocalInstance instance)
             Volatile.Write(ref readMs, BootClock.NowMs);
             isRequested = false;
         }
+        if (wal is not null) wal = wal with { UpstreamCopy = Compare(seen, wal, wasRequested, cancellation) };
         return seen with { Server = seen.Server with { Recovery = seen.Server.Recovery with { Readable = wal } } };
+    }
+
+    /// <summary>What the upstream has of the segment in which the files have a gap.</summary>
+    private UpstreamCopy Compare(Observation seen, ReadableWal wal, bool isWanted, CancellationToken cancellation)
+    {
+        if (seen is not { Server: StandbyServer standby, Status.PrimaryConninfo: { Length: > 0 } upstream, Control: { } control }
+            || wal.Failure is not null || wal.Reaches(standby.EndOfWal)) return UpstreamCopy.Unknown;
+        if (compared != (instance.Controller.Current, upstream, wal.End)) comparison.Reset();
+        compared = (instance.Controller.Current, upstream, wal.End);
+        if (comparison.Last?.Value is { } known && (known == UpstreamCopy.Lost || comparison.AgeMs < ComparisonMs)) return known;
+        if (isWanted)
+        {
+            comparison.Start(0, token => UpstreamSegment.CompareAsync(
+                instance.Settings, new(wal.Timeline, wal.End), control.WalSegmentSizeBytes, token), cancellation);
+        }
+        return UpstreamCopy.Unknown;
     }
 
     private ReadableWal? Read(Observation seen, Progress? earlier, CancellationToken cancellation)

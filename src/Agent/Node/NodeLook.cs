@@ -69,6 +69,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         leaderChange = leaderChange.Observe(state, now);
         bool isBusy = underWay is not null || isOutdated || leaderChange.IsRecent(now);
         RehearsalObservation rehearsed = rehearsals.Look(seen, state, upstream, isBusy || !applied.IsCurrent, parts.Ports.Latest);
+        parts.LostWal.Look(seen);
         MemberReport report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null);
         return new()
         {
@@ -134,6 +135,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 PostmasterStartUnixUs = seen.Status is { } status
                     ? (status.PostmasterStartTime.UtcTicks - DateTimeOffset.UnixEpoch.Ticks) / TimeSpan.TicksPerMicrosecond
                     : 0,
+                LostWal = parts.LostWal.Lost,
                 ArchiveWaiting = seen.ArchiveWaiting,
                 ArchivesAlone = seen.Status?.Archiver?.ArchivesAlone == true,
                 ArchivingFails = seen.ArchivingFails,
@@ -236,6 +238,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         StartingStandbyMonitor.Refused(seen.TurnedAway, upstream),
         starting.Look(seen, upstream, BootClock.NowMs),
         status is { RestoresPartialFiles: true } ? new(ProblemCodes.PartialRestore, PartialNote) : null,
+        parts.LostWal.Problem,
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
         new(ProblemCodes.ReinitFailed, parts.Requests.Tracker.CloneProblem(BootClock.NowMs)),

@@ -59,7 +59,8 @@ internal sealed class NodeParts : IAsyncDisposable
         Backlog = new(Instance, () => Actions.Running is { ReplacesData: true } || IsStoppedInPause(), wake, Ending);
         Space = new(Instance, Backlog, () => Actions.Running is null, wake, Ending);
         Restores = new(Instance, Looks.Trigger, Ending);
-        Stops = new(Instance, wake, Ending);
+        LostWal = new(Instance, Ending);
+        Stops = new(Instance, LostWal, wake, Ending);
         SharedLocations = new(Instance, (address, token) => voter.Raft.FindMarkerAsync(address, voter.Self.Value, token));
         Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
             loggers.CreateLogger<ActionExecutor>())
@@ -109,6 +110,7 @@ internal sealed class NodeParts : IAsyncDisposable
     public SharedLocationMonitor SharedLocations { get; }
     public SpaceManager Space { get; }
     public RestoreManager Restores { get; }
+    public LostWalManager LostWal { get; }
     public StopPreparer Stops { get; }
     public Fencing Fencing { get; }
     public PromiseRounds Rounds { get; }

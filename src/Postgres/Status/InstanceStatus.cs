@@ -26,6 +26,8 @@ public sealed record InstanceStatus
     public required TimelineId CheckpointTimeline { get; init; }
     /// <summary>Location of that checkpoint.</summary>
     public Lsn<CheckpointStart> CheckpointLsn { get; init; }
+    /// <summary>Where crash recovery from that checkpoint would begin.</summary>
+    public Lsn RedoLsn { get; init; }
     /// <summary>Primary: pg_current_wal_lsn(); else zero.</summary>
     public required Lsn<WriteEnd> WriteLsn { get; init; }
     /// <summary>Primary: pg_current_wal_flush_lsn(); else zero.</summary>

@@ -193,7 +193,7 @@ internal sealed class StatusSession : IAsyncDisposable
           pg_catalog.current_setting('port')::int, pg_catalog.current_setting('listen_addresses'),
           w.latest_end_lsn::text, x.r AND pg_catalog.current_setting('recovery_min_apply_delay') <> '0', w.pid,
           CASE WHEN x.r THEN {RecoveryTarget} END,
-          x.r AND pg_catalog.current_setting('restore_command') ~ '{PartialRestore}'
+          x.r AND pg_catalog.current_setting('restore_command') ~ '{PartialRestore}', c.redo_lsn::text
         FROM (SELECT pg_catalog.pg_is_in_recovery() AS r) x
           CROSS JOIN pg_catalog.pg_control_system() s CROSS JOIN pg_catalog.pg_control_checkpoint() c CROSS JOIN pg_catalog.pg_control_recovery() m
           LEFT JOIN pg_catalog.pg_stat_wal_receiver w ON true
@@ -324,6 +324,7 @@ internal sealed class StatusSession : IAsyncDisposable
             SystemIdentifier = SystemIdentifier(reader.GetString(2)),
             CheckpointTimeline = checkpoint,
             CheckpointLsn = Position(reader, 27)?.As<CheckpointStart>() ?? default,
+            RedoLsn = Position(reader, 36) ?? default,
             Timeline = recovery
                 ? Highest(receiver is { FlushedLsn.IsValid: true } ? receiver.Timeline : TimelineId.Unknown, checkpoint,
                     reader.IsDBNull(4) ? TimelineId.Unknown : new((uint)reader.GetInt32(4)))

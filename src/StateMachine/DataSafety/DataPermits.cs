@@ -19,6 +19,8 @@ public enum DataDefect
     SupersededPromotion,
     /// <summary>It has WAL of unknown origin, or recovery cannot continue, and no recorded promotion explains that.</summary>
     Unexplained,
+    /// <summary>Its WAL files lack records that PostgreSQL has received.</summary>
+    WalGap,
 }
 
 /// <summary>The answer of <see cref="DataPermits.Judge"/>.</summary>
@@ -26,11 +28,18 @@ public abstract record DataVerdict
 {
     private DataVerdict() { }
 
+    /// <summary>What is or will be done to the data; null if it is kept.</summary>
+    public DataTreatment? Treatment { get; init; }
+
     /// <summary>The treatment in the permit is allowed now.</summary>
     public sealed record Granted(DataPermit Permit) : DataVerdict;
 
-    /// <summary>Removal is allowed as soon as this member has the turn.</summary>
-    /// <param name="Holder">The member that is being re-cloned; null when the turn is free and has to be claimed.</param>
+    /// <summary>The treatment is allowed as soon as its source is known to be sound.</summary>
+    /// <param name="Why">What is missing.</param>
+    public sealed record AwaitsSource(string Why) : DataVerdict;
+
+    /// <summary>The treatment is allowed as soon as this member has the turn.</summary>
+    /// <param name="Holder">The member that is being repaired; null when the turn is free and has to be claimed.</param>
     public sealed record NeedsTurn(NodeName? Holder) : DataVerdict;
 
     /// <summary>The files stay until an operator decides.</summary>
@@ -40,7 +49,7 @@ public abstract record DataVerdict
 
 /// <summary>
 /// The one rule for destructive actions: a data directory is rewound or removed only with permission and with evidence. With permission or evidence missing it
-/// is at most renamed.
+/// is at most renamed. Every automatic repair also has to pass <see cref="CopyRules"/>.
 /// </summary>
 public static class DataPermits
 {
@@ -51,12 +60,27 @@ public static class DataPermits
     /// <param name="canRewind">Whether pg_rewind could repair the defect.</param>
     public static DataVerdict Judge(NodeView view, DataDefect defect, string reason, bool canRewind = false)
     {
+        DataVerdict verdict = ByEvidence(view, defect, reason, canRewind);
+        if (defect == DataDefect.OperatorRequest || verdict.Treatment is not { } treatment) return verdict;
+        bool isLeftover = defect == DataDefect.OwnLeftovers && treatment == DataTreatment.Remove;
+        return CopyRules.Hold(view, treatment, isCopy: !isLeftover) switch
+        {
+            null => verdict,
+            DataVerdict.Kept kept => kept,
+            var later => later with { Treatment = treatment },
+        };
+    }
+
+    private static DataVerdict ByEvidence(NodeView view, DataDefect defect, string reason, bool canRewind)
+    {
         NodeTraits traits = view.Traits;
         var data = view.Data as PresentData;
         DataVerdict Grant(DataTreatment treatment) =>
-            new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason) { IsRequested = defect == DataDefect.OperatorRequest });
+            new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason) { IsRequested = defect == DataDefect.OperatorRequest })
+            { Treatment = treatment };
 
         if (defect == DataDefect.OperatorRequest) return Grant(DataTreatment.Remove);
+        if (defect == DataDefect.WalGap) return Grant(DataTreatment.Restream);
         bool hasFailed = canRewind && view.Memory.Actions.Last is { Kind: ActionKind.Rewind, Succeeded: false, TimedOut: false } last
             && last.Context == ActionContexts.ContextOf(view.State);
         bool replacesAfterFailure = hasFailed && traits.UsePgRewind && traits.RemoveDataOnRewindFailure && !view.State.IsStandbyCluster;
@@ -75,11 +99,8 @@ public static class DataPermits
         if (canRewind && !traits.UsePgRewind && !mayRemove)
             return new DataVerdict.Kept("use_pg_rewind and remove_data_directory_on_diverged_timelines are both off");
         // Below this feature level the log cannot keep two members from removing their data at the same time.
-        if (!isExplained || !mayRemove || view.State.FeatureLevel < FeatureLevels.DataSafetyLevel) return Grant(DataTreatment.SetAside);
-        NodeName? holder = view.State.Recloning?.Name;
-        // The turn of a member that stops reporting ends, and a member that is cut off from the group does not learn of that.
-        bool hasTurn = holder == view.Self && view.NowMs - view.ReportedAtMs < view.State.Settings.TtlMs / 2;
-        return hasTurn ? Grant(DataTreatment.Remove) : new DataVerdict.NeedsTurn(holder);
+        bool removes = isExplained && mayRemove && view.State.FeatureLevel >= FeatureLevels.DataSafetyLevel;
+        return Grant(removes ? DataTreatment.Remove : DataTreatment.SetAside);
     }
 
     private static bool IsOwnLeftover(NodeView view) => view.Data switch
@@ -107,7 +128,7 @@ public static class DataPermits
         return timeline < latest.Timeline && (state.SwitchPointOf(timeline) is not null || isAbandoned || timeline < state.Lineage[0].Timeline);
     }
 
-    /// <summary>The permit for a case in which <see cref="Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>
+    /// <summary>The permit for a case that needs no judgement: an operator's request, or the agent's own leftovers.</summary>
     internal static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) =>
-        ((DataVerdict.Granted)Judge(view, defect, reason)).Permit;
+        ((DataVerdict.Granted)ByEvidence(view, defect, reason, canRewind: false)).Permit;
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Bootstrap;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Lease;
@@ -38,6 +39,7 @@ public static class NodeDecisions
         new("The agent has not caught up with the Raft log yet.", ReadinessDecisions.NotCurrent),
         new("The agent is shutting down and has no quorum to release its lease.", ShutdownDecisions.Unheard),
         new("The agent is releasing its lease.", LeaseDecisions.Releasing),
+        new("The local primary has lost WAL files, and may not start again.", LostWalDecisions.WhenLost),
         new("A disk is full, failing or hung.", DiskDecisions.DiskTrouble),
         new("The data went back in time.", RevertDecisions.WhenReverted),
         new("The local primary runs but does not serve clients.", StallDecisions.WhenStalled),
@@ -69,7 +71,8 @@ public static class NodeDecisions
     {
         if (view.Observed.Kind == PeerKind.Witness) return ReadinessDecisions.OfWitness(view);
         foreach (NodeRow row in Table)
-            if (row.Decide(view) is { } decision) return PlannedStops.Prepare(view, decision);
+            if (row.Decide(view) is { } decision)
+                return PlannedStops.Prepare(view, CopyRules.WithoutUnsoundUpstream(view, decision));
         throw new InvalidOperationException($"No row of {nameof(Table)} handles the phase {view.State.Leadership.Phase}.");
     }
 }

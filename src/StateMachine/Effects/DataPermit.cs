@@ -11,6 +11,8 @@ public enum DataTreatment
     Remove,
     /// <summary>Rename it and keep it.</summary>
     SetAside,
+    /// <summary>Restart the standby, so that it streams its current WAL segment again over its own copy.</summary>
+    Restream,
 }
 
 /// <summary>

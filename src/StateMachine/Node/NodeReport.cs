@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Space;
@@ -92,6 +93,7 @@ internal static class NodeReport
     private static ProblemList Urgent(NodeObservation world, ServerView server, NodeMemory known) => ProblemList.Of(
     [
         HandRestoreRules.Problem(world),
+        LostWalDecisions.Problem(world),
         .. known.Problems.Items,
         DivergedDataRules.Problem(world),
         known.Disks.IsTroubled ? new(ProblemCodes.Disk, known.Disks.Reason) : null,

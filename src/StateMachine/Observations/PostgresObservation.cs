@@ -14,6 +14,8 @@ public sealed record PostgresObservation
     /// where it was.
     /// </summary>
     public bool ListensAsBefore { get; init; }
+    /// <summary>The first WAL segment of the running primary that is damaged, or needed and missing; otherwise null.</summary>
+    public string? LostWal { get; init; }
     /// <summary>WAL files of the running primary that wait for archive_command.</summary>
     public int ArchiveWaiting { get; init; }
     /// <summary>Whether the running primary has <c>archive_mode = on</c>. With <c>always</c>, the standbys archive too.</summary>

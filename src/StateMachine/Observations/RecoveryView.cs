@@ -76,6 +76,20 @@ public sealed record ReadableWal(TimelineId Timeline, Lsn End, Lsn? NextRecordEn
     /// </summary>
     public Lsn HiddenEnd { get; init; }
 
+    /// <summary>What the upstream has of the segment with <see cref="End"/>. It is asked only about a gap.</summary>
+    public UpstreamCopy UpstreamCopy { get; init; }
+
     /// <summary>Whether the files hold every complete record up to a received position.</summary>
     public bool Reaches(Lsn received) => End >= received || NextRecordEnd > received;
+}
+
+/// <summary>How the upstream's copy of a WAL segment compares with a standby's.</summary>
+public enum UpstreamCopy
+{
+    /// <summary>The upstream has not answered.</summary>
+    Unknown,
+    /// <summary>It has all valid WAL that the standby's file has.</summary>
+    Same,
+    /// <summary>It is missing, or it differs.</summary>
+    Lost,
 }

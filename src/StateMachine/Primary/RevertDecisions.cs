@@ -36,7 +36,9 @@ internal static class RevertDecisions
         // one before it streams: once it has passed its mark, nothing shows that it lacks the commits after its last report.
         bool isKnownIncarnation = view.State.Members.GetValueOrDefault(view.Self)?.HighWater?.Incarnation == data.Incarnation
             || view.State.Sync.Covers(view.Self, data.Incarnation);
-        if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.Observed.Agent.ShutdownRequested || view.Request.Kind == NodeRequest.Reinitialize)
+        // A new incarnation would end the verdict on a bad record, and the standby would stream that record's segment again.
+        bool isReplaced = view.Request.Kind == NodeRequest.Reinitialize || view.Memory.Replication.Replay.Reason is not null;
+        if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.Observed.Agent.ShutdownRequested || isReplaced)
             return null;
         return RetryRules.TooSoon(view, ActionKind.RenewIncarnation)
             ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording the revert in the data directory failed: {RetryRules.WhyLater(view, ActionKind.RenewIncarnation)}")

@@ -130,6 +130,7 @@ public sealed class NodeRule
     internal static readonly NodeRule ElectionAnswerFirst = new("election.answer-first", RuleKind.Dependent);
     internal static readonly NodeRule ElectionRecoveryTarget = new("election.recovery-target", RuleKind.Routine);
     internal static readonly NodeRule LeaderRecoveryTarget = new("leader.recovery-target", RuleKind.Routine);
+    internal static readonly NodeRule LeaderLostWal = new("leader.lost-wal", RuleKind.Routine);
     internal static readonly NodeRule LeaderWalGap = new("leader.wal-gap", RuleKind.Routine);
     internal static readonly NodeRule ElectionDecline = new("election.decline", RuleKind.Routine);
     internal static readonly NodeRule ElectionDetach = new("election.detach", RuleKind.Routine);

@@ -24,12 +24,11 @@ internal static class RepairDecisions
     internal static Decision Repair(NodeView view, Led led, DataDefect defect, string reason, bool canRewind = false)
     {
         DataVerdict verdict = DataPermits.Judge(view, defect, reason, canRewind);
-        bool rewinds = verdict is DataVerdict.Granted { Permit.Treatment: DataTreatment.Rewind };
-        bool replaces = !rewinds && verdict is not DataVerdict.Kept;
+        bool rewinds = verdict.Treatment == DataTreatment.Rewind, replaces = !rewinds && verdict.Treatment is not null;
         if (view.State.Settings.Pause && (replaces || view.Server is not ServerStopped)) return InPause(reason);
-        if (replaces && ReplicaDecisions.IsSilent(view.State, led.Lease.Holder))
-            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the re-clone starts when the leader {led.Lease.Holder} reports again");
-        if (view.Server is not ServerStopped)
+        if (verdict is DataVerdict.AwaitsSource source) return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; {source.Why}");
+        // A standby that is stuck at a bad record confirms no commit, so it can serve reads until it has the turn.
+        if (view.Server is not ServerStopped && !(verdict is DataVerdict.NeedsTurn && view.Memory.Replication.Replay.Reason is not null))
         {
             return Decision.Do(replaces ? NodeRule.RejoinClone : NodeRule.RejoinStop,
                 $"{reason}; stopping PostgreSQL for {(replaces ? "a re-clone" : "pg_rewind")}", new RunAction(new StopAction(false)));
@@ -74,11 +73,12 @@ internal static class RepairDecisions
     }
 
     private static Decision AwaitTurn(NodeView view, NodeName? holder, string reason) => holder is null
-        ? Decision.Do(NodeRule.RejoinTurn, $"{reason}; preparing to re-clone this member",
+        ? Decision.Do(NodeRule.RejoinTurn, $"{reason}; preparing to repair this member",
             new Propose(new ClaimReclone(view.Self, (view.Data as PresentData)?.Incarnation ?? default)))
         : Decision.Wait(NodeRule.RejoinTurn, holder == view.Self
-            ? $"{reason}; the re-clone starts when the agent reaches the Raft group"
-            : $"{reason}; the re-clone starts when {holder} has finished its own re-clone and runs again, because only one member at a time may remove its data; {HowToReclone(view)}");
+            ? $"{reason}; the repair starts when the agent reaches the Raft group"
+            : $"{reason}; the repair starts when {holder} has finished its own repair and runs again, because only one member "
+                + $"at a time may give up its data; {HowToReclone(view)}");
 
     private static string RewindFailure(string why) => why.StartsWith("pg_rewind ", StringComparison.Ordinal) ? why : $"pg_rewind failed: {why}";
 

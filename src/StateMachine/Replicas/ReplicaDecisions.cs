@@ -33,13 +33,14 @@ internal static class ReplicaDecisions
                 ? CommonDecisions.Detach(NodeRule.FollowDetach, $"disconnecting replication until the promotion of {lease.Holder} is recorded")
                 : Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to be promoted");
         }
-        // In pause a reverted leader keeps its lease. Streaming restarts at the beginning of a segment, so its WAL would overwrite the complete copy here.
-        if (view.State.Members.GetValueOrDefault(lease.Holder) is { Report.IsReverted: true } or { HighWater.IsOverwritten: true })
+        // PostgreSQL reconnects by itself, and would then overwrite its copy. In pause a reverted leader keeps its lease.
+        if (CopyRules.WhyLeaderIsUnsound(view.State) is { } unsound
+            && (view.Server is StandbyServer { IsStreaming: false } || CopyRules.HasGoneBack(view.State, lease.Holder)))
         {
-            string reason = $"not streaming or cloning from {lease.Holder}, because the data of {lease.Holder} went back in time";
+            Decision wait = CopyRules.AwaitLeader(view, unsound);
             return view.Server is StandbyServer { Upstream: not null } && !RetryRules.FailedHere(view, ActionKind.Follow)
-                ? CommonDecisions.Detach(NodeRule.FollowDetach, reason)
-                : Decision.Wait(NodeRule.FollowWait, reason);
+                ? CommonDecisions.Detach(NodeRule.FollowDetach, wait.Reason)
+                : AwaitsHuman(view, lease) ?? wait;
         }
         switch (view.Data)
         {

@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Archiving;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
@@ -37,13 +38,16 @@ internal static class StuckReceiverRules
         if (view.Memory.Replication.Reading is not { Wal: var wal } reading)
             return Decision.Do(NodeRule.FollowReadWal,
                 "not streaming; checking that the WAL files hold all received records", new ReadWal());
-        // PostgreSQL does not ask again for WAL that it has received since its start. If the gap returns at the same
-        // position, the upstream sends a bad record, and further restarts would keep ReplayWatch from its verdict.
-        if (wal.Failure is not null || wal.Reaches(standby.EndOfWal) || wal.End == view.Memory.Replication.GapAtRestart) return null;
-        return !reading.IsConfirmed
-            ? Decision.Do(NodeRule.FollowReadWal, $"not streaming; the WAL files end at {wal.End}; checking them again", new ReadWal())
-            : RestartDecisions.Restart(view, NodeRule.FollowWalGap,
-                $"the WAL files end at {wal.End}, although PostgreSQL has received WAL up to "
-                + $"{standby.EndOfWal}; restarting PostgreSQL to stream that WAL again", null);
+        if (wal.Failure is not null || wal.Reaches(standby.EndOfWal)) return null;
+        // PostgreSQL does not ask again for WAL that it has received since its start.
+        string gap = $"the WAL files end at {wal.End}, although PostgreSQL has received WAL up to {standby.EndOfWal}";
+        if (!reading.IsConfirmed) return Decision.Do(NodeRule.FollowReadWal, $"{gap}; checking them again", new ReadWal());
+        return DataPermits.Judge(view, DataDefect.WalGap, gap) switch
+        {
+            DataVerdict.AwaitsSource source => Decision.Do(NodeRule.FollowReadWal, $"{gap}; {source.Why}", new ReadWal()),
+            DataVerdict.Kept kept => Decision.Wait(NodeRule.FollowWalRemoved,
+                $"{gap}; {kept.Why}, so this member keeps its copy; {RepairDecisions.HowToReclone(view)}"),
+            _ => RestartDecisions.Restart(view, NodeRule.FollowWalGap, $"{gap}; restarting PostgreSQL to stream that WAL again", null),
+        };
     }
 }

@@ -58,7 +58,9 @@ internal static class PlannedStops
         bool isLong = (preparation.EndedMs ?? world.NowMs) - preparation.BeganMs >= ShownAfterMs;
         return report with
         {
-            ActionProgress = isLong && preparation.EndedMs is null ? Describe(preparation) : report.ActionProgress,
+            ActionProgress = isLong && preparation.EndedMs is null && world.Postgres.LostWal is null
+                ? Describe(preparation)
+                : report.ActionProgress,
             PreparesStop = world.State.FeatureLevel >= FeatureLevels.ArchiveLevel
                 && (isLong || world.State.Members.Values.Any(static member => member.Report.UsesArchive || member.Report.PreparesStop)),
         };

@@ -116,6 +116,10 @@ public static class ProblemCodes
     public const string InnerTablespace = "data.inner-tablespace";
     /// <summary>The member's WAL differs from the cluster's on the same timeline.</summary>
     public const string Diverged = "data.diverged";
+    /// <summary>WAL files of the running primary were deleted or damaged.</summary>
+    public const string WalLost = "data.wal-lost";
+    /// <summary>The agent has renamed a damaged WAL segment of the primary.</summary>
+    public const string WalSetAside = "data.wal-set-aside";
     /// <summary>pg_resetwal has changed the member's data.</summary>
     public const string WalReset = "data.wal-reset";
     /// <summary>Another member uses the same storage for a tablespace or for WAL.</summary>

@@ -134,6 +134,7 @@ public sealed class DataPermitTests
     public void Permit_covers_one_treatment_of_one_incarnation()
     {
         TestCluster cluster = AfterFailover();
+        cluster.Streams("c");
         DataPermit permit = Assert.IsType<DataVerdict.Granted>(DataPermits.Judge(View(cluster, A, 1, new()), DataDefect.Unexplained, "test")).Permit;
         permit.Require(DataTreatment.SetAside, TestCluster.Data("a"));
         Assert.Throws<InvalidOperationException>(() => permit.Require(DataTreatment.Remove, TestCluster.Data("a")));

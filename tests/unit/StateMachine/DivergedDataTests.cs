@@ -18,7 +18,9 @@ public sealed class DivergedDataTests
     [Fact]
     public void The_data_is_set_aside_and_never_rewound()
     {
-        NodeView view = Cluster().View(B, new ServerStopped(), Written("b"));
+        TestCluster cluster = Cluster();
+        cluster.Streams("c");
+        NodeView view = cluster.View(B, new ServerStopped(), Written("b"));
         Assert.Equal(DataTreatment.SetAside, Assert.IsType<RemoveDataAction>(ActionOf(view)).Permit.Treatment);
     }
 
@@ -77,6 +79,7 @@ public sealed class DivergedDataTests
         cluster.Accept(cluster.Stand("b", 9000) with { Continuity = DataContinuity.Diverged });
         cluster.Promote(2, 1, 9000);
         cluster.Touch("c");
+        cluster.Streams("a");
 
         PresentData behind = Written("c") with { OutsideChange = OutsideChange.None, IsStandby = true };
         Assert.Equal(DataTreatment.SetAside,

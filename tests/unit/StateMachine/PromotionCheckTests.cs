@@ -195,7 +195,7 @@ public sealed class PromotionCheckTests
     }
 
     [Theory]
-    [InlineData(2000, "follow.not-streaming")]
+    [InlineData(2000, "follow.wal-removed")]
     [InlineData(2500, "follow.wal-gap")]
     public void A_gap_that_returns_after_the_restart_causes_no_second_one(ulong end, string rule)
     {
@@ -204,6 +204,13 @@ public sealed class PromotionCheckTests
         view = view with { Memory = view.Memory with { Replication = restarted } };
         Assert.Equal(rule, NodeDecisions.Decide(ReadTwice(view, end)).Rule.Id);
     }
+
+    [Theory]
+    [InlineData(UpstreamCopy.Unknown, "follow.read-wal")]
+    [InlineData(UpstreamCopy.Lost, "follow.wal-removed")]
+    public void A_gap_causes_no_restart_unless_the_upstream_has_the_same_segment(UpstreamCopy copy, string rule) =>
+        Assert.Equal(rule, NodeDecisions.Decide(
+            ReadTwice(Following(Delayed with { EndOfWal = new(3000), Upstream = C }, "{}"), 2000, copy)).Rule.Id);
 
     [Theory]
     [InlineData(Quorum, "follow.not-streaming")]
@@ -231,8 +238,8 @@ public sealed class PromotionCheckTests
         Assert.Equal(new Lsn(5000), Assert.IsType<StandForElection>(Proposed(started)).EndOfWal);
     }
 
-    private static NodeView ReadTwice(NodeView view, ulong end) =>
-        view.WithReading(new(new(new(1), new(end), null), default, view.NowMs, view.NowMs, view.NowMs - 1000));
+    private static NodeView ReadTwice(NodeView view, ulong end, UpstreamCopy copy = UpstreamCopy.Same) => view.WithReading(
+        new(new(new(1), new(end), null) { UpstreamCopy = copy }, default, view.NowMs, view.NowMs, view.NowMs - 1000));
 
     private static NodeView WithArchive(NodeView view) => view.WithTraits(view.Traits with { RestoresFromArchive = true });
 

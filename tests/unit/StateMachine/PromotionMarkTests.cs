@@ -79,6 +79,8 @@ public sealed class PromotionMarkTests
         cluster.Renew(1100);
         cluster.Accept(new AppendHistory(cluster.Lease.Epoch, [new(new(1), new(1000), "", 0, B), new(new(2), new(1100), "", 0, B)]));
         cluster.Promote(3, 0, 0);
+        cluster.Touch("c");
+        cluster.Streams("c");
         cluster.Accept(new ReportCheckpointed(cluster.Lease.Epoch, B, new(1100)));
         return cluster;
     }

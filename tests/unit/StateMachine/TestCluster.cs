@@ -117,6 +117,9 @@ internal sealed class TestCluster
         Assert.Empty(Last.Events);
     }
 
+    public void Streams(string name) =>
+        Accept(new TouchMember(new(name), State.Members[new(name)].Report with { ReplicationState = "streaming" }));
+
     public void Touch(string name, Incarnation? incarnation = null) =>
         Accept(new TouchMember(new(name), Report(name) with { Incarnation = incarnation ?? Data(name) }));
 

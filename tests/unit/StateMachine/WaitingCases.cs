@@ -72,7 +72,8 @@ internal static class WaitingCases
         ["pledge.detach-failed"] = (2, "pledge.detach", Follower(Detached, Fast).Failed(ActionKind.Follow).WithContact(Gone)),
         ["pledge.watch"] = (5, "follow.steady", Follower(Streaming, Fast).WithContact(Gone)),
         ["rejoin.rewind-failed"] =
-            (2, "rejoin.rewind", Follower(Stopped).Failed(ActionKind.Rewind).WithData(new UnfinishedData(UnfinishedWork.Rewind))),
+            (2, "rejoin.rewind", Follower(Stopped, static cluster => cluster.Streams("c"))
+                .Failed(ActionKind.Rewind).WithData(new UnfinishedData(UnfinishedWork.Rewind))),
         ["switchover.catch-up"] = (10, "switchover.no-candidate", Leader(Primary, AskSwitchover, WriteMuch).WithCandidateLag((1, Now))),
         ["switchover.catch-up after the stop"] = (2, "leader.restart-in-place", Leader(Stopped, AskSwitchover, WriteMuch).Did(ActionKind.Stop)),
         ["switchover.clients-return"] = (30, "switchover.prepare", Leader(Primary, AskSwitchover).HoldingClients()),

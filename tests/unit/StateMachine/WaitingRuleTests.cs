@@ -59,6 +59,8 @@ public sealed partial class WaitingRuleTests
         "shutdown.await-successor",
         // A reload that fails is a configuration problem.
         "recovery.resume-archive",
+        // The member reports data.wal-lost for as long as it waits.
+        "leader.lost-wal",
         // The request is withdrawn after 30 s.
         "shutdown.restart",
     ];
