@@ -194,6 +194,7 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         if (hookMs > 0) yield return hookMs;
         if (!Pg.HasProcesses) yield break;
         int life = Pg.Life;
+        world.Data.CheckStops(node);
         if (Pg.State != Processes.Orphans) Pg.BeginStop();
         node.Broken.ReleaseEarly();
         Pg.WritesUntil = world.Now + checkpointMs;
@@ -288,6 +289,8 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         SimNode? from = world.NodeOf(source);
         int life = from?.Pg.Life ?? 0;
         int steps = Ms(2, 12);
+        // A base backup begins with a switch and a checkpoint.
+        from?.Pg.LeaveDamagedWal();
         for (int i = 0; i < steps; i++)
         {
             yield return Ms(50, 400);
@@ -320,6 +323,11 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         if (!Answers() || from.Pg.CheckpointTimeline != from.Pg.Wal.Timeline || world.StepFails())
         {
             Fail($"{leader} does not answer, or has not written a checkpoint on its timeline");
+            yield break;
+        }
+        if (!again && !Pg.CanStart)
+        {
+            Fail("crash recovery failed");
             yield break;
         }
         // By numbers: the end of all local WAL against the history of the leader.

@@ -71,6 +71,12 @@ internal sealed class BrokenRules(World world, SimNode node)
                 view.WithState(State with { FeatureLevel = Math.Min(State.FeatureLevel, FeatureLevels.EvidenceLevel - 1) }),
             Mutation.WalFilesTrusted when State.Leadership is Elected won =>
                 view.WithState(State with { Leadership = won with { Lease = won.Lease with { ElectedWal = null } } }),
+            Mutation.LostWalStopped => view with { Observed = view.Observed with { Postgres = view.Observed.Postgres with { LostWal = null } } },
+            Mutation.LostWalStreamed when State.Leader is { } leader && State.Members.TryGetValue(leader, out Member? primary) =>
+                view.WithState(State with
+                {
+                    Members = State.Members.SetItem(leader, primary with { Report = primary.Report with { Problems = default } }),
+                }),
             Mutation.MarkCheckOff => view.WithMark(null),
             // What it was pointed to under the present leadership stays known: else it would be marked anew for ever.
             Mutation.FollowMarkOff when !(State.LatestPromotion is { } latest && view.Observed.Directory.FollowMark?.IsFor(latest) == true) =>

@@ -39,7 +39,11 @@ internal sealed class CheckpointKeeper(World world, SimNode node)
                 world.After(500, () => Finish(stoodMs + 500));
                 return;
             }
-            if (runs && !hangs) node.Pg.Checkpoint();
+            if (runs && !hangs && world.Now >= node.Pg.CheckpointsFailUntil)
+            {
+                if (node.Pg.Damage?.NoticedAt is not null) node.Pg.LeaveDamagedWal();
+                node.Pg.Checkpoint();
+            }
             Preparation = begun with { EndedMs = node.LocalMs, StoodStill = hangs };
             node.Wake();
         });

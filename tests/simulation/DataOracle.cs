@@ -8,7 +8,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Simulation;
 
 /// <summary>
-/// Checks that the best copy of the data is neither outvoted (x) nor destroyed (y), and that <c>explain</c> admits every loss (z). It judges by the true
+/// Checks that the best copy of the data is neither outvoted (x) nor destroyed (y, copy), and that <c>explain</c> admits every loss (z). It judges by the true
 /// content of the directories, which no agent knows.
 /// </summary>
 internal sealed class DataOracle(World world)
@@ -81,9 +81,7 @@ internal sealed class DataOracle(World world)
         NodeTraits traits = node.Traits;
         if (!(isRewind ? traits.UsePgRewind : traits.RemoveDataOnDivergedTimelines || traits.RemoveDataOnRewindFailure)) Refuse("no setting permits that");
         if (pg.IsPromotedByHand) Refuse("it was promoted by hand, which no recorded promotion explains");
-        bool IsElsewhere(Wal wal) => world.Nodes.Exists(other => other != node && other.HasPostgres && other.Pg.HasData && wal.IsPrefixOf(other.Pg.Wal));
-        if (world.Commits.Acknowledged is { } acknowledged && acknowledged.IsPrefixOf(pg.Wal) && !IsElsewhere(acknowledged))
-            Refuse($"it is the last copy of the acknowledged {acknowledged}");
+        CheckLastCopy(node, isRewind ? "rewinds" : "removes");
         if (isRewind) return;
         foreach ((SimNode other, Incarnation removed) in removing)
         {
@@ -95,9 +93,28 @@ internal sealed class DataOracle(World world)
         removing[node] = pg.Incarnation;
     }
 
+    /// <summary>(copy): the agent stops or kills PostgreSQL.</summary>
+    public void CheckStops(SimNode node)
+    {
+        if (node.Pg.Damage is { Until: null }) CheckLastCopy(node, "stops");
+    }
+
+    /// <summary>
+    /// (copy): the member is about to lose its copy, so another member that can start must have the acknowledged commits
+    /// in it. The ledger forgets the commits whose loss an operator has accepted.
+    /// </summary>
+    public void CheckLastCopy(SimHost node, string act)
+    {
+        if (world.Commits.Acknowledged?.CommonWith(node.Pg.Readable) is not { Branch: not null } held) return;
+        if (!world.Nodes.Exists(other => other != node && other is { HasPostgres: true, Pg: { HasData: true, CanStart: true } }
+            && held.IsPrefixOf(other.Pg.Readable)))
+            throw new InvariantViolation("copy", $"{node.Name} {act} the last copy of the acknowledged {held}");
+    }
+
     /// <summary>(y): only a record that is really bad takes a standby out of service.</summary>
     public static void CheckBadRecord(SimNode node, NodeView view)
     {
-        if (view.Memory.Replication.Replay.Reason is { } verdict && !node.Pg.IsRuined) throw new InvariantViolation("y", $"{node.Name} is healthy, and says: {verdict}");
+        if (view.Memory.Replication.Replay.Reason is { } verdict && !node.Pg.IsRuined && !node.Pg.HasBadRecord)
+            throw new InvariantViolation("y", $"{node.Name} is healthy, and says: {verdict}");
     }
 }

@@ -208,4 +208,10 @@ internal enum Mutation
     WalFilesTrusted,
     /// <summary>A standby with a recovery target is elected and promoted like any other.</summary>
     RecoveryTargetIgnored,
+    /// <summary>A standby with a gap is restarted without a comparison with the upstream's segment.</summary>
+    UpstreamSegmentTrusted,
+    /// <summary>A standby connects to a primary that reports lost WAL.</summary>
+    LostWalStreamed,
+    /// <summary>A primary that has lost WAL is stopped like any other.</summary>
+    LostWalStopped,
 }

@@ -99,6 +99,9 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.UnreplayedWalIgnored, Plot.Evidence, ["ack"]),
         (Mutation.WalFilesTrusted, Plot.Evidence, ["f"]),
         (Mutation.RecoveryTargetIgnored, Plot.Evidence, ["f"]),
+        (Mutation.UpstreamSegmentTrusted, Plot.LostWal, ["copy"]),
+        (Mutation.LostWalStreamed, Plot.LostWal, ["copy"]),
+        (Mutation.LostWalStopped, Plot.LostWal, ["copy"]),
     ];
 
     /// <summary>Late seeds that found a mutation. They are tried first, so an outdated entry only costs time.</summary>

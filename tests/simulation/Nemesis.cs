@@ -41,7 +41,7 @@ internal sealed partial class Nemesis(World world)
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
         if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades or Plot.WaysOut
-            or Plot.Sites or Plot.Mishaps or Plot.Evidence or Plot.HostLoss || world.Archive.IsOn)
+            or Plot.Sites or Plot.Mishaps or Plot.Evidence or Plot.HostLoss or Plot.LostWal || world.Archive.IsOn)
             (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
         if (world.HostLoss is { } script)
         {
@@ -92,6 +92,11 @@ internal sealed partial class Nemesis(World world)
         if (Plot == Plot.Evidence)
         {
             FalsifyEvidence();
+            return;
+        }
+        if (Plot == Plot.LostWal)
+        {
+            DamagePrimaryWal();
             return;
         }
         if (Plot == Plot.WaysOut)
@@ -421,7 +426,8 @@ internal sealed partial class Nemesis(World world)
         Resume();
         if (world.Remote is not null) FollowAdvice();
         if (Plot == Plot.Evidence) EndEvidenceFaults();
-        if (Plot is Plot.BestCopy or Plot.WaysOut) ResolveKeptData();
+        if (Plot == Plot.LostWal) ResolveLostWal();
+        if (Plot is Plot.BestCopy or Plot.WaysOut or Plot.LostWal) ResolveKeptData();
     }
 
     private void Resume()

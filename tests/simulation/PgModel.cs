@@ -42,6 +42,9 @@ internal sealed class PgModel(World world, SimHost host)
     private Wal? received;
     private Incarnation revertedIncarnation;
 
+    /// <summary>Whether WAL is gone that every start needs.</summary>
+    private bool lacksRedo;
+
     /// <summary>
     /// Where replay and a promotion end although more WAL was received: at a recovery target, and at a damaged file.
     /// </summary>
@@ -135,6 +138,7 @@ internal sealed class PgModel(World world, SimHost host)
         IsRuined = false;
         IsRestored = IsReverted = IsPromotedByHand = false;
         (received, Reserved, readable, HasLostWal) = (null, default, null, false);
+        (Damage, HasBadRecord, lacksRedo) = (null, false, false);
         StandbySignal = true;
         Control = ControlState.InRecovery;
         CheckpointAt = Math.Max(0, wal.Length - 1);
@@ -226,8 +230,49 @@ internal sealed class PgModel(World world, SimHost host)
     /// <summary>PostgreSQL goes on reporting the received position until its next start.</summary>
     public void LoseUnreplayedWal() => (readable, IsReplayBlocked) = (Replayed < Wal.Length ? Replayed : null, false);
 
+    /// <summary>The damaged segment of a primary; null if there is none.</summary>
+    public WalDamageModel? Damage { get; private set; }
+
+    /// <summary>Whether the standby has received zeros in place of WAL. It asks for no WAL until its next start.</summary>
+    public bool HasBadRecord { get; private set; }
+
+    public long CheckpointsFailUntil { get; set; }
+
+    /// <summary>Whether the data would survive a power cut.</summary>
+    public bool CanStart => !lacksRedo && Damage is not { Until: null };
+
+    public void DeleteWal(long? noticedAt) => Damage = new(Math.Max(Wal.Branch.Fork, Wal.Length - 50), noticedAt);
+
+    /// <summary>A switch and a checkpoint, after which the damaged file is gone.</summary>
+    public void LeaveDamagedWal()
+    {
+        if (State != Processes.Primary || Damage is not { Until: null }) return;
+        Append(null);
+        Damage = Damage with { Until = Wal.Length };
+        Checkpoint();
+    }
+
+    /// <summary>Streams from an upstream whose segment is damaged or gone. Returns whether the connection stays.</summary>
+    public bool ReceiveDamaged(Wal upstream, WalDamageModel damage, long atMost)
+    {
+        if (!IsStreaming && damage.Until is not null) return false;
+        if (!IsStreaming)
+        {
+            world.Data.CheckLastCopy(host, "overwrites");
+            (Wal, HasLostWal, lacksRedo) = (Wal.Of(Wal.Branch, Math.Min(Wal.Length, damage.From)), true, true);
+            Replayed = Math.Min(Replayed, Wal.Length);
+        }
+        if (Wal.Length == upstream.Length) return true;
+        (readable, HasBadRecord) = (Wal.Length, true);
+        Receive(upstream, atMost);
+        return true;
+    }
+
+    private WalDamageModel? UpstreamDamage =>
+        Upstream is { } name && world.NodeOf(name)?.Pg.Damage is { } damage && damage.Affects(Readable) ? damage : null;
+
     /// <summary>The complete records in the files.</summary>
-    private Wal Readable => readable is { } length ? Wal.Of(Wal.Branch, length) : Wal.Whole;
+    public Wal Readable => readable is { } length ? Wal.Of(Wal.Branch, length) : Wal.Whole;
 
     /// <summary>What the agent finds when it reads the files.</summary>
     public ReadableWal ReadFiles() =>
@@ -235,6 +280,9 @@ internal sealed class PgModel(World world, SimHost host)
             readable is null && Wal.Incomplete is { } record ? Wal.LsnOf(record.End) : null)
         {
             HasLaterTimeline = Wal.Whole.Timeline > Wal.Of(Wal.Branch, Replayed).Timeline,
+            UpstreamCopy = UpstreamDamage is null || world.Breaks(Mutation.UpstreamSegmentTrusted)
+                ? UpstreamCopy.Same
+                : UpstreamCopy.Lost,
         };
 
     /// <summary>The only timeline that recovery follows until the next start; unknown for the latest.</summary>
@@ -292,7 +340,7 @@ internal sealed class PgModel(World world, SimHost host)
         Upstream = asPrimary ? null : upstream;
         bool crashed = Control is ControlState.InProduction;
         if (readable is not null) (Wal, HasLostWal) = (Readable, true);
-        (target, readable, IsReplayBlocked, knowsNewerTimeline) = (null, null, false, false);
+        (target, readable, IsReplayBlocked, knowsNewerTimeline, HasBadRecord) = (null, null, false, false, false);
         DropIncompleteRecord();
         Enter(Processes.Starting);
         Life++;
@@ -325,6 +373,9 @@ internal sealed class PgModel(World world, SimHost host)
     {
         switch (State)
         {
+            case Processes.Starting when world.Now >= ReadyAt && lacksRedo:
+                Gone();
+                break;
             case Processes.Starting when world.Now >= ReadyAt && !host.DataDisk.Hangs:
                 Ready();
                 break;
@@ -382,12 +433,12 @@ internal sealed class PgModel(World world, SimHost host)
         Replayed = Wal.Of(Wal.Branch, Replayed).Incomplete?.End ?? Replayed;
         if (Replayed == whole) EndIsKnown = true;
         bool was = IsStreaming;
-        IsStreaming = EndIsKnown && !IsRuined && !restores && !host.Mishap.StopsStreaming() && Upstream is { } name
+        IsStreaming = EndIsKnown && !IsRuined && !HasBadRecord && !restores && !host.Mishap.StopsStreaming() && Upstream is { } name
             && From(name, slow ? world.Options.Plot == Plot.Standbys && world.Rng.Chance(0.85) ? 0 : 1 : world.Rng.Between(1, 40));
         if (world.Rng.Chance(0.02)) (MinRecovery, MinRecoveryTimeline) = (Replayed, Wal.Of(Wal.Branch, Replayed).Timeline);
         IsReverted &= !(IsStreaming && (Incarnation != revertedIncarnation || HasCaughtUp));
         // A WAL receiver fetches the damaged segment again.
-        if (IsStreaming) readable = null;
+        if (IsStreaming && !HasBadRecord) readable = null;
         HasLostWal &= !(IsStreaming && world.Commits.Acknowledged?.IsPrefixOf(Wal) != false);
         if (IsStreaming && !was) connection++;
         if (was != IsStreaming) host.Wake();
@@ -433,7 +484,7 @@ internal sealed class PgModel(World world, SimHost host)
         if (host.Mishap is Mishap.LowLimits or Mishap.ApplyDelay) throw new InvariantViolation("mishap", $"{host.Name} is promoted with {host.Mishap}");
         PromoteAt = long.MaxValue;
         Wal = target is { } end ? Wal.Of(Wal.Branch, Math.Min(end, Readable.Length)) : Readable;
-        (target, readable, IsReplayBlocked, HasLostWal) = (null, null, false, false);
+        (target, readable, IsReplayBlocked, HasLostWal, HasBadRecord) = (null, null, false, false, false);
         Replayed = Wal.Length;
         IsStreaming = false;
         StandbySignal = false;
@@ -533,6 +584,11 @@ internal sealed class PgModel(World world, SimHost host)
     private void Gone()
     {
         if (State == Processes.None) return;
+        if (Damage is { Until: null } damage)
+        {
+            (Wal, Damage, HasLostWal, lacksRedo) = (Wal.Of(Wal.Branch, damage.From), null, true, true);
+            world.Data.IsDisturbed = true;
+        }
         // These faults are in the processes, and end with them.
         if (Stall is StallFault.AllStopped or StallFault.PostmasterStopped or StallFault.SmartShutdown or StallFault.WalStuck or StallFault.SendersStopped)
             Stall = StallFault.None;
@@ -645,10 +701,12 @@ internal sealed class PgModel(World world, SimHost host)
             LowLimits = host.Mishap == Mishap.LowLimits ? "max_connections" : "",
             AppliesLate = host.Mishap == Mishap.ApplyDelay,
             RecoveryTarget = HasRecoveryTarget ? "recovery_target_name" : "",
-            MissingSegment = host.Mishap is Mishap.WalRemoved or Mishap.RemoteWalRemoved ? "000000010000000000000001" : "",
+            MissingSegment = host.Mishap is Mishap.WalRemoved or Mishap.RemoteWalRemoved
+                || (!IsStreaming && !HasBadRecord && UpstreamDamage is { Until: not null }) ? "000000010000000000000001" : "",
             SlotProblem = host.Mishap == Mishap.RemoteSlotInUse ? "the slot is active" : "",
-            Refused = EndIsKnown && !IsStreaming && Wal.Incomplete is not null ? Wal.End : null,
-            NextRecordEnd = Wal.Incomplete is { } record ? Wal.LsnOf(world.Breaks(Mutation.RecordLengthGuessed) ? record.Start + 256 : record.End) : null,
+            Refused = EndIsKnown && !IsStreaming && (Wal.Incomplete is not null || HasBadRecord) ? Wal.End : null,
+            NextRecordEnd = HasBadRecord ? Readable.End
+                : Wal.Incomplete is { } record ? Wal.LsnOf(world.Breaks(Mutation.RecordLengthGuessed) ? record.Start + 256 : record.End) : null,
         };
 
     private Lsn KnownEnd() =>

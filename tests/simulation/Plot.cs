@@ -102,4 +102,9 @@ internal enum Plot
     Evidence,
     /// <summary>One host is lost for good during planned work on a production cluster.</summary>
     HostLoss,
+    /// <summary>
+    /// The primary's WAL files are deleted or damaged, and it serves that WAL. Operators restart and stop members
+    /// meanwhile, and the primary's host may lose power.
+    /// </summary>
+    LostWal,
 }

@@ -302,6 +302,7 @@ internal sealed class SimNode : SimHost
             PostmasterStartUnixUs = Pg.Server(0) is PrimaryServer or StandbyServer ? Pg.Life + 1 : 0,
             LookedMs = now,
             PortProbe = ports.Latest,
+            LostWal = Pg.Damage?.IsReported(world.Now) == true ? "000000010000000000000001" : null,
             ArchivesAlone = world.Archive.IsOn,
             ArchiveWaiting = Pg.Archiver.Waiting,
             SegmentBytes = world.Archive.IsOn ? ArchiveModel.SegmentBytes : 0,
@@ -411,6 +412,7 @@ internal sealed class SimNode : SimHost
                 if (Pg.Server(0) is ServerStopped) Carry(Core.Step(new ProvenStopped(release.Command)));
                 break;
             case Fence fence:
+                if (LastDecision?.Rule.Id is not ("fence.no-lease" or "failover.fence")) world.Data.CheckStops(this);
                 world.Archive.Disturbed($"{Name} is killed");
                 BeginFence(fence.GivesUpStart, ActionContexts.ContextOf(State));
                 break;

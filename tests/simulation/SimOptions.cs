@@ -238,7 +238,7 @@ internal sealed record SimOptions
                 Synchronous = true,
                 ChaosMs = 60_000,
             },
-            Plot.Evidence => options with
+            Plot.Evidence or Plot.LostWal => options with
             {
                 BootstrapConfigJson = """{"ttl":9,"loop_wait":1,"retry_timeout":3}""",
                 RaftTrouble = false,

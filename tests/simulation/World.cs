@@ -299,6 +299,8 @@ internal sealed class World
         if (!standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;
         Oracle.CheckStreams(standby, upstream);
+        if (upstream.Pg.Damage is { } damage && damage.Affects(standby.Pg.Wal))
+            return standby.Pg.ReceiveDamaged(upstream.Pg.Wal, damage, atMost);
         if (upstream.Pg.Stall != StallFault.SendersStopped) standby.Pg.Receive(upstream.Pg.Wal, atMost);
         return true;
     }
@@ -313,7 +315,7 @@ internal sealed class World
                 continue;
             if (!CanReach(node, primary) || !node.Pg.Wal.CanStreamFrom(primary.Pg.Wal)) continue;
             Oracle.CheckStreams(node, primary);
-            node.Pg.Receive(primary.Pg.Wal, long.MaxValue / 4);
+            if (primary.Pg.Damage?.Affects(node.Pg.Wal) != true) node.Pg.Receive(primary.Pg.Wal, long.MaxValue / 4);
         }
     }
 
