@@ -89,6 +89,7 @@ public sealed class ApiHost : IAsyncDisposable
         if (shared is not null) app.Use(SharedListener.Misdirected);
         if (certificates is null) app.Use(OptionalTls.Middleware(api));
         app.Use(new Origins(api, access).Middleware);
+        app.Use(AddresseeCheck.Middleware(node));
         app.Use(access.Signatures);
         foreach (ApiRoute route in RouteTable.All) route.Map(app, api);
         app.MapOtherPaths(api);

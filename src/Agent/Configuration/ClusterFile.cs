@@ -46,6 +46,21 @@ internal static class ClusterFile
             : merged;
     }
 
+    /// <summary>The advertised addresses of a node that the file also gives to another node.</summary>
+    /// <param name="document">The whole file.</param>
+    /// <param name="node">The node's settings, with those of the environment and the command line.</param>
+    public static IEnumerable<ConfigurationProblem> SharedAddresses(SettingMap document, SettingMap node) =>
+        from section in (string[])["restapi", "postgresql"]
+        let path = $"{section}.connect_address"
+        let own = node.Find(path) as SettingScalar
+        // The port can come from listen, and a wildcard stands for the node's own host.
+        where own is not null && Endpoint.TryParse(own.Text, out string host, out int? port) && port is not null && !new HostPort(host, 0).IsWildcard
+        from other in document.Section(NodesKey).Entries
+        let its = document.Section(section).Merge((other.Value as SettingMap ?? SettingMap.Empty).Section(section))
+        where other.Key != SettingReader.Text(node["name"]) && SettingReader.Text(its["connect_address"] ?? its["listen"]) == own.Text
+        select new ConfigurationProblem(path, $"{own.Text} is also the address of {other.Key}; give each node its own address",
+            ConfigurationProblemKind.Conflict, own.Line, own.Source);
+
     private static SettingMap WithPartners(SettingMap merged, SettingMap shared, SettingMap nodes, string name)
     {
         if (merged["raft"] is not SettingMap raft)

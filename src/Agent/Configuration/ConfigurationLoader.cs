@@ -38,7 +38,7 @@ public sealed record ConfigurationRequest
 public sealed record ConfigurationResult(
     NodeConfiguration? Configuration, IReadOnlyList<ConfigurationProblem> Problems, IReadOnlyList<string> Notices)
 {
-    /// <summary>The mistakes that Patroni tolerates. Their texts are among the notices too.</summary>
+    /// <summary>The mistakes with which a member can start. Their texts are among the notices too.</summary>
     public IReadOnlyList<ConfigurationProblem> Warnings { get; init; } = [];
 
     /// <summary>Adds warnings, also to the notices that the agent logs and that <c>doctor</c> shows.</summary>
@@ -162,6 +162,7 @@ public static class ConfigurationLoader
 
         node = node.Merge(environment);
         node = OlderSpellings.Move(ConfigurationOverrides.Apply(node, overrides.Where(o => o.Path[0] != ClusterFile.NodesKey)));
+        warnings.AddRange(ClusterFile.SharedAddresses(document, node));
         return request.Name is null ? node : node.With("name", new SettingScalar(request.Name, SettingScalarKind.Text, 0, "--name"));
     }
 }

@@ -1,12 +1,13 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
 
 /// <summary>
-/// Finds a node that would listen on loopback although its peers are on other machines. Debian's installer maps the host
-/// name to 127.0.1.1 in /etc/hosts.
+/// Finds a node that would listen on loopback, or advertise it, although its peers are on other machines. Debian's installer
+/// maps the host name to 127.0.1.1 in /etc/hosts.
 /// </summary>
 public static class LoopbackCheck
 {
@@ -37,12 +38,33 @@ public static class LoopbackCheck
                select node.ProblemAt(path, $"{host.Key} is the loopback address {bound} on this machine, so the other nodes cannot "
                    + "connect: use this machine's network address, or correct the name in /etc/hosts", ConfigurationProblemKind.Conflict),
         ];
-        return problems.Length > 0 && peers.Any(peer => Lookup(peer) is { } found && !IPAddress.IsLoopback(found)) ? problems : [];
+        // A name is not judged here, because the other machines can resolve it to another address.
+        (string Section, HostPort? Address)[] advertised =
+            [("restapi", node.RestApi.ConnectAddress), ("postgresql", node.Postgresql?.ConnectAddress)];
+        ConfigurationProblem[] misleading =
+        [
+            .. from one in advertised
+               where one.Address is { IsLoopback: true } && !problems.Any(problem => problem.Path == $"{one.Section}.listen")
+               select node.ProblemAt($"{one.Section}.connect_address", $"{one.Address} is a loopback address, so the other nodes "
+                   + "would connect to themselves: set this machine's network address", ConfigurationProblemKind.Conflict),
+        ];
+        if (problems.Length == 0 && misleading.Length == 0) return [];
+        IPAddress[] others = [.. peers.Select(Lookup).OfType<IPAddress>().Where(static found => !IPAddress.IsLoopback(found))];
+        return others.Length == 0 ? [] : others.All(IsOfThisMachine) ? problems : [.. problems, .. misleading];
 
         // The Raft port prefers IPv4 in the same way.
         IPAddress? Lookup(string host) => IPAddress.TryParse(host, out var literal) ? literal
             : (resolve ?? Resolve)(host).MinBy(static one => one.AddressFamily != AddressFamily.InterNetwork);
     }
+
+    /// <summary>The problems that a reload would introduce. An earlier problem does not prevent other changes.</summary>
+    public static IEnumerable<ConfigurationProblem> OfReload(NodeConfiguration next, NodeConfiguration former) =>
+        (next.RestApi.ConnectAddress, next.Postgresql?.ConnectAddress) == (former.RestApi.ConnectAddress, former.Postgresql?.ConnectAddress)
+            ? []
+            : Of(next).ExceptBy(Of(former).Select(static problem => problem.Path), static problem => problem.Path);
+
+    private static bool IsOfThisMachine(IPAddress address) => NetworkInterface.GetAllNetworkInterfaces()
+        .Any(network => network.GetIPProperties().UnicastAddresses.Any(own => own.Address.Equals(address)));
 
     private static IPAddress[] Resolve(string host)
     {

@@ -51,7 +51,9 @@ public sealed partial class FailsafeClient(ConfigurationStore configuration, Nod
         try
         {
             string root = url.EndsWith(StatusPath, StringComparison.Ordinal) ? url[..^StatusPath.Length] : url.TrimEnd('/');
-            using HttpResponseMessage answer = await api.PostAsync($"{root}/failsafe", body, cancellation);
+            // The acknowledgement of another agent would count for a member that can still be elected.
+            Addressee member = new(configuration.Current.Scope, name.Value);
+            using HttpResponseMessage answer = await api.PostAsync($"{root}/failsafe", member, body, cancellation);
             string text = await answer.Content.ReadAsStringAsync(cancellation);
             bool accepted = answer.IsSuccessStatusCode && text == FailsafePromises.Accepted;
             if (!accepted) LogRefused(name, (int)answer.StatusCode, text);

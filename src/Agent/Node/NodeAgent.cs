@@ -242,7 +242,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         DynamicConfiguration dynamic = Voter.Cluster.Current.State.Settings;
         OperationResult result = ReloadFiles(read =>
         [
-            .. HostChecks.CheckInterface(read), .. HostChecks.CheckRights(read),
+            .. HostChecks.CheckInterface(read), .. HostChecks.CheckRights(read), .. LoopbackCheck.OfReload(read, Voter.Configuration.Current),
             .. ParameterCheck.OfReload(read, Voter.Configuration.Current, dynamic), .. UserCommands.OfReload(read, Voter.Configuration.Current, dynamic),
         ]);
         if (result.Succeeded) parts.Configuration.TakeAgain();

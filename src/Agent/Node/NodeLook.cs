@@ -38,6 +38,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync,
         static async (addresses, cancellation) => (await ReachProbe.FailuresAsync(addresses, cancellation)).Keys);
     private readonly AdvisoryMonitor advisories = new();
+    private readonly OwnAddressMonitor ownAddress = new(voter.Jobs);
     private readonly BootstrapEditTracker bootstrapEdits = new();
     private LeaderChangeTracker leaderChange;
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
@@ -85,7 +86,11 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             {
                 TagsJson = MemberTags.WithRejectedBy(
                     rehearsals.LookAtTags(report.TagsJson, state, applied.IsCurrent), RehearsalRules.RejectedBy(state, rehearsed.Failures)),
-                Advisories = advisories.Look(state, parts.Instance.Settings, seen.Status ?? seen.Last, now),
+                Advisories = ProblemList.Of(
+                [
+                    .. advisories.Look(state, parts.Instance.Settings, seen.Status ?? seen.Last, now).Items,
+                    ownAddress.Look(voter.Configuration.Current, parts.Ending),
+                ]),
             },
             Poolers = parts.Poolers.Work,
             Archive = parts.Backlog.Latest,

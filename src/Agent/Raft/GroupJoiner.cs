@@ -27,7 +27,7 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     public const string LeaderHeader = "Raft-Leader";
 
     /// <summary>The header and the code of a response from a node that is waiting for its own group.</summary>
-    public const string CodeHeader = "Raft-Code", WaitingCode = "raft.waiting";
+    public const string CodeHeader = Addressee.CodeHeader, WaitingCode = "raft.waiting";
 
     // Above the time that the leader takes for a new voter's log.
     private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(75);
@@ -105,7 +105,8 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
         limit.CancelAfter(AnswerLimit);
         try
         {
-            using HttpResponseMessage answer = await api.PostAsync(url + (raft.WantsVote ? RequestPath : NonVoterPath), Body(), limit.Token);
+            using HttpResponseMessage answer =
+                await api.PostAsync(url + (raft.WantsVote ? RequestPath : NonVoterPath), null, Body(), limit.Token);
             if (answer.Headers.TryGetValues(CodeHeader, out IEnumerable<string>? codes) && codes.Contains(WaitingCode))
                 return new(AnswerKind.Silent, $"{url} is not a member of a Raft group");
             string text = await answer.Content.ReadAsStringAsync(limit.Token);

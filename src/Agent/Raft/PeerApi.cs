@@ -17,11 +17,12 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
 
     /// <summary>Sends JSON.</summary>
     /// <param name="url">Where.</param>
+    /// <param name="addressee">The agent that may serve the request; null for any agent.</param>
     /// <param name="json">The body.</param>
     /// <param name="cancellation">Gives up.</param>
     /// <exception cref="IOException">A certificate cannot be used; the message names it.</exception>
     /// <exception cref="HttpRequestException">Nobody answers.</exception>
-    public async Task<HttpResponseMessage> PostAsync(string url, byte[] json, CancellationToken cancellation)
+    public async Task<HttpResponseMessage> PostAsync(string url, Addressee? addressee, byte[] json, CancellationToken cancellation)
     {
         CtlSettings ctl = configuration.Current.Ctl;
         // With the cluster's secret the request is signed; a password is not shown to whoever reads along.
@@ -29,6 +30,7 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
         {
             using var request = new HttpRequestMessage(HttpMethod.Post, ctl.Secure(new(url))) { Content = new ByteArrayContent(json) };
             request.Content.Headers.ContentType = new("application/json");
+            addressee?.AddTo(request.Headers);
             if (user is not null)
                 request.Headers.Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user.Username}:{user.Password}")));
             HttpResponseMessage answer = await Client(ctl).SendAsync(request, cancellation);

@@ -8,7 +8,11 @@ using Patroni.Raft.Raft.Security;
 namespace Patroni.Raft.Agent.Tls;
 
 /// <summary>A node's reply, or the cause of the failure. An unsupported node runs a version without managed TLS.</summary>
-public sealed record TlsAnswer(TlsReply? Reply, string Failure = "", bool IsUnsupported = false);
+public sealed record TlsAnswer(TlsReply? Reply, string Failure = "", bool IsUnsupported = false)
+{
+    /// <summary>Whether another agent than the addressee has answered.</summary>
+    public bool IsMisdirected { get; init; }
+}
 
 /// <summary>
 /// Sends <c>POST /raft/tls</c>. The request is signed, and both directions are encrypted and authenticated with keys from
@@ -41,13 +45,14 @@ public sealed class TlsClient(RaftSecurity security, CtlSettings ctl, TimeSpan l
     }
 
     /// <summary>Sends one request. Requests are rare, so no connection is kept.</summary>
-    public async Task<TlsAnswer> SendAsync(Uri node, TlsRequest request, CancellationToken cancellation)
+    public async Task<TlsAnswer> SendAsync(Uri node, TlsRequest request, CancellationToken cancellation, Addressee? addressee = null)
     {
         NodeKey? key = NodeKey.Of(security);
         try
         {
             SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseProxy = false, SslOptions = NodeRequestTls.Of(ctl, insecure: true) };
             using HttpClient http = new(new NodeSigning(_ => key, handler)) { Timeout = limit, MaxResponseContentBufferSize = 1 << 20 };
+            addressee?.AddTo(http.DefaultRequestHeaders);
             int status = 0;
             foreach (string groupKey in JoinChannel.GroupKeys(security))
             {
@@ -56,6 +61,7 @@ public sealed class TlsClient(RaftSecurity security, CtlSettings ctl, TimeSpan l
                 TlsEnvelope envelope = new(message, JoinChannel.Fingerprint(groupKey), channel.PublicKey);
                 using StringContent body = new(JsonSerializer.Serialize(envelope, TlsJson.Default.TlsEnvelope), Encoding.UTF8, "application/json");
                 using HttpResponseMessage response = await http.PostAsync(new Uri(node, RequestPath), body, cancellation);
+                if (await Addressee.RefusalAsync(response, cancellation) is { } refusal) return new(null, refusal) { IsMisdirected = true };
                 status = (int)response.StatusCode;
                 if (!response.IsSuccessStatusCode) continue;
                 TlsEnvelope? reply = JsonSerializer.Deserialize(await response.Content.ReadAsByteArrayAsync(cancellation), TlsJson.Default.TlsEnvelope);

@@ -21,6 +21,9 @@ public static class ReplyCodes
     /// <summary>The node is waiting for its Raft group, and serves no request yet.</summary>
     public const string Waiting = Agent.Raft.GroupJoiner.WaitingCode;
 
+    /// <summary>The request names another member or cluster than the agent that has received it.</summary>
+    public const string Misdirected = Agent.Addressee.MisdirectedCode;
+
     /// <summary>The cluster requires TLS, and a change or a password arrived over plain HTTP.</summary>
     public const string TlsRequired = "tls.required";
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.State;
@@ -64,7 +65,8 @@ internal sealed class Origins(ApiContext api, AccessControl access)
             headers.AccessControlExposeHeaders = "ETag, Raft-Note";
             if (!HttpMethods.IsOptions(request.Method) || request.Headers.AccessControlRequestMethod.Count == 0) return next(context);
             headers.AccessControlAllowMethods = "GET, POST, PUT, PATCH, DELETE";
-            headers.AccessControlAllowHeaders = $"authorization, content-type, if-match, {RequestRecord.ReasonHeader}";
+            headers.AccessControlAllowHeaders = $"authorization, content-type, if-match, {RequestRecord.ReasonHeader}, "
+                + $"{Addressee.ClusterHeader}, {Addressee.MemberHeader}";
             headers.AccessControlMaxAge = "600";
             return Reply.Status(context, StatusCodes.Status204NoContent);
         }

@@ -54,10 +54,13 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             if (retention is null && former?.Location != repository.Location) kept = Math.Max(kept, inherited?.Retention ?? existing + 1);
             if (former?.Location != repository.Location && state.FeatureLevel >= BackupSettings.RecoveryWindowLevel) days ??= inherited?.RetentionDays;
             if (existing > 0 && former?.Location != repository.Location)
-                Confirm($"The repository already has backups of this database. No other cluster may write to it, and only {kept} full backups will be kept.");
+            {
+                await ConfirmAsync(view, "The repository already has backups of this database. No other cluster may write to it, "
+                    + $"and only {kept} full backups will be kept.", cancellation);
+            }
             if (former is not null && IsEncrypted(DurableFile.TryRead(former.OptionsFile)) && !IsEncrypted(choice.Text))
-                Confirm("The present repository is encrypted, but the new options have no repo1-cipher-pass.");
-            if (needsRestart) Confirm("Archiving needs a rolling restart, which disconnects the clients once.");
+                await ConfirmAsync(view, "The present repository is encrypted, but the new options have no repo1-cipher-pass.", cancellation);
+            if (needsRestart) await ConfirmAsync(view, "Archiving needs a rolling restart, which disconnects the clients once.", cancellation);
             await StepAsync("create", repository, [.. members.Where(member => member.Name == view.Leader!.Name)], cancellation);
             if (needsRestart) await RestartAsync(view, cancellation);
             await PatchAsync(Change(settings, repository, (inherited ?? Defaults) with { Retention = kept, RetentionDays = days }), cancellation);
@@ -207,10 +210,11 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             : throw new CliException($"The repository cannot be used, and the cluster is unchanged. Remove the cause, and repeat the command.\n{string.Join('\n', problems)}");
     }
 
-    private void Confirm(string consequence)
+    private async Task ConfirmAsync(ClusterView shown, string consequence, CancellationToken cancellation)
     {
         if (isForced) return;
         if (Console.IsInputRedirected) throw new CliException($"{consequence} To continue, repeat the command with --force.");
-        if (!terminal.Confirm($"{consequence} Continue?")) throw new CliException("Aborting; the cluster is unchanged.");
+        if (!await new Confirmation(cluster, shown, terminal).AskAsync($"{consequence} Continue?", cancellation))
+            throw new CliException("Aborting; the cluster is unchanged.");
     }
 }

@@ -56,13 +56,15 @@ internal static class BackupVerbs
             if (request is { Keep: not null, Backup: not null }) throw new CliException("--keep and --backup are mutually exclusive.", 2);
             if (request.Keep is < 1 or > BackupSettings.LargestRetention)
                 throw new CliException($"--keep must be between 1 and {BackupSettings.LargestRetention}.", 2);
-            if ((await cluster.ReadAsync(cancellation)).Leader is not { } leader || ClusterView.Api(leader) is not { } primary)
+            ClusterView view = await cluster.ReadAsync(cancellation);
+            if (view.Leader is not { } leader || ClusterView.Api(leader) is not { } primary)
             {
                 throw new CliException("The cluster has no primary. Run 'patroni-raft explain'. "
                     + "To delete backups without a primary, see \"The repository is full\" in the manual.");
             }
             if (request is { Keep: not null } or { Backup: not null } or { ReleaseClean: true } && !parsed.GetValue(force)
-                && !terminal.Confirm("Recovery to the times of the deleted backups will be impossible. Delete them?"))
+                && !await new Confirmation(cluster, view, terminal)
+                    .AskAsync("Recovery to the times of the deleted backups will be impossible. Delete them?", cancellation))
                 throw new CliException("Aborting; nothing has changed.");
             RepositoryResponse answer = await new BackupClient(cluster.Api).StepAsync(primary, request, TimeSpan.FromHours(1), cancellation);
             terminal.Output.WriteLine(answer.Problem is { } problem ? throw new CliException($"The expiry failed: {problem.TrimEnd('.')}.")

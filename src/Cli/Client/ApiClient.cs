@@ -1,6 +1,7 @@
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Text;
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Api.Contracts;
@@ -34,6 +35,9 @@ public sealed class ApiClient : IDisposable
     private readonly List<Uri> nodes;
     private readonly string origin;
 
+    /// <summary>The cluster that every request names. If it is not given, it is the cluster that answers first.</summary>
+    public string? Scope { get; set; }
+
     /// <summary>Signs requests below <c>/raft/</c> with the cluster's secret; without it the credentials are sent.</summary>
     public Lazy<NodeKey?>? NodeKey { get; init; }
 
@@ -55,7 +59,7 @@ public sealed class ApiClient : IDisposable
     /// <exception cref="CliException">A certificate file cannot be read.</exception>
     public ApiClient(IEnumerable<Uri> nodes, CtlSettings ctl, bool insecure, string origin)
     {
-        this.nodes = [.. nodes];
+        this.nodes = [.. nodes.Select(MemberUri.ForAnyMember)];
         this.ctl = ctl;
         this.origin = origin;
         credentials = ctl.Authentication is { } c ? new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{c.Username}:{c.Password}"))) : null;
@@ -117,6 +121,15 @@ public sealed class ApiClient : IDisposable
         }
     }
 
+    /// <summary>Reads the status of the first node that answers, and keeps to that node's cluster from now on.</summary>
+    /// <exception cref="CliException">No node can be reached.</exception>
+    public async Task<StatusResponse?> IdentifyAsync(CancellationToken cancellation)
+    {
+        var answer = await GetAsync("/patroni", cancellation);
+        if (ApiJson.Read<StatusResponse>(answer.Body)?.Patroni?.Scope is { Length: > 0 } name) Scope ??= name;
+        return answer.As<StatusResponse>();
+    }
+
     /// <summary>Reads from one node.</summary>
     /// <exception cref="HttpRequestException">The node cannot be reached.</exception>
     /// <exception cref="TimeoutException">No answer in time.</exception>
@@ -173,7 +186,7 @@ public sealed class ApiClient : IDisposable
         string? ifMatch = null)
     {
         var failures = new List<string>();
-        foreach (var node in preferred is null ? nodes.ToList() : [preferred, .. nodes.Where(n => n != preferred)])
+        foreach (var node in preferred is null ? nodes.ToList() : [MemberUri.ForAnyMember(preferred), .. nodes.Where(n => n != preferred)])
         {
             try
             {
@@ -220,6 +233,7 @@ public sealed class ApiClient : IDisposable
         limit.CancelAfter(ReadTimeout);
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(node, path));
         request.Headers.Accept.ParseAdd("text/event-stream");
+        AddresseeAt(node).AddTo(request.Headers);
         request.Headers.Authorization = credentials;
         try
         {
@@ -237,7 +251,7 @@ public sealed class ApiClient : IDisposable
     }
 
     /// <summary>Adds nodes learnt from the cluster, to be tried after the known ones.</summary>
-    public void Learn(IEnumerable<Uri> nodes) => this.nodes.AddRange(nodes.Where(n => !this.nodes.Contains(n)).Distinct().ToList());
+    public void Learn(IEnumerable<Uri> nodes) => this.nodes.AddRange([.. nodes.Except(this.nodes).Select(MemberUri.ForAnyMember)]);
 
     /// <inheritdoc/>
     public void Dispose() => http.Dispose();
@@ -274,7 +288,9 @@ public sealed class ApiClient : IDisposable
     {
         try
         {
-            await SendAsync(node, HttpMethod.Head, "/liveness", null, ReadTimeout, cancellation);
+            await (node is MemberUri member
+                ? RequireMemberAsync(member, cancellation)
+                : SendAsync(node, HttpMethod.Head, "/liveness", null, ReadTimeout, cancellation));
         }
         catch (Exception e) when (e is HttpRequestException or TimeoutException)
         {
@@ -296,6 +312,16 @@ public sealed class ApiClient : IDisposable
                 + "so the outcome is unknown. Check 'list' before you try again.");
         }
     }
+
+    /// <summary>Patroni and agents before version 0.7.0 ignore the names in a request, but their status has their own names.</summary>
+    private async Task RequireMemberAsync(MemberUri member, CancellationToken cancellation)
+    {
+        var answer = await SendAsync(member, HttpMethod.Get, "/patroni", null, ReadTimeout, cancellation);
+        if (ApiJson.Read<StatusResponse>(answer.Body)?.Patroni is { Scope: { Length: > 0 } cluster, Name: { Length: > 0 } name }
+            && AddresseeAt(member).WhyNot(cluster, name) is { } refusal) throw new MisdirectedException(refusal);
+    }
+
+    private Addressee AddresseeAt(Uri node) => new(Scope, (node as MemberUri)?.Member);
 
     /// <summary>Waits for the response without a total limit, as long as the node responds to other requests within the interval.</summary>
     private async Task<ApiAnswer> SendPatientlyAsync(
@@ -325,6 +351,7 @@ public sealed class ApiClient : IDisposable
         using var request = new HttpRequestMessage(method, new Uri(node, path));
         request.Content = body is null ? null : new StringContent(SettingJson.Write(body), Encoding.UTF8, "application/json");
         request.Headers.Authorization = isSigned ? null : credentials;
+        AddresseeAt(node).AddTo(request.Headers);
         if (method != HttpMethod.Get && method != HttpMethod.Head)
         {
             // Headers are ASCII.
@@ -340,6 +367,7 @@ public sealed class ApiClient : IDisposable
         try
         {
             using var answer = await http.SendAsync(request, limit.Token);
+            if (await Addressee.RefusalAsync(answer, limit.Token) is { } refusal) throw new MisdirectedException(refusal);
             // Nodes send UTF-8. ReadAsStringAsync would throw on an unknown charset of another server.
             var text = Encoding.UTF8.GetString(await answer.Content.ReadAsByteArrayAsync(limit.Token));
             if (answer.Headers.TryGetValues(ReplyCodes.Header, out var code) && code.Contains(ReplyCodes.Waiting))

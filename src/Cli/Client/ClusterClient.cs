@@ -21,7 +21,13 @@ public sealed class ClusterClient : IDisposable
     /// <param name="warn">Gets what the user must know about an answer.</param>
     public ClusterClient(FoundCluster found, bool insecure, Action<string> warn)
     {
-        Api = new ApiClient(found.Urls, found.Ctl, insecure, found.Origin) { NodeKey = Key(found), PasswordProblem = found.PasswordProblem };
+        Api = new ApiClient(found.Urls, found.Ctl, insecure, found.Origin)
+        {
+            NodeKey = Key(found),
+            PasswordProblem = found.PasswordProblem,
+            // With -d, a configuration may only lend its credentials.
+            Scope = found.Origin.Length > 0 ? found.Scope : null,
+        };
         Scope = found.Scope;
         this.warn = warn;
     }
@@ -42,7 +48,7 @@ public sealed class ClusterClient : IDisposable
     /// <exception cref="CliException">No node answers, or the answer is none of this product.</exception>
     public async Task<ClusterView> ReadAsync(CancellationToken cancellation)
     {
-        var status = (await Api.GetAsync("/patroni", cancellation)).As<StatusResponse>();
+        var status = await Api.IdentifyAsync(cancellation);
         var isAlone = IsCutOff(status) && !await TurnToMajorityAsync(cancellation);
         if (isAlone)
         {

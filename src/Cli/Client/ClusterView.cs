@@ -88,7 +88,7 @@ public sealed record ClusterView(string Scope, string SystemIdentifier, Immutabl
     public static string Role(ClusterMember member) => member.Role;
 
     /// <summary>Base address of a member's API; <c>null</c> when it has none.</summary>
-    public static Uri? Api(ClusterMember member) => BaseAddress(member.ApiUrl);
+    public static Uri? Api(ClusterMember member) => MemberUri.Of(member.Name, member.ApiUrl);
 
     /// <summary>An API URL without its path; <c>null</c> when the text is no URL.</summary>
     public static Uri? BaseAddress(string? apiUrl) =>

@@ -16,6 +16,7 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
     /// <exception cref="CliException">No node can be reached.</exception>
     public static async Task<GroupSurvey> TakeAsync(ApiClient api, CancellationToken cancellation)
     {
+        await api.IdentifyAsync(cancellation);
         var answer = await api.GetAsync("/raft/members", cancellation);
         // The list itself is for holders of the cluster's secret; who they are stands in the state, too.
         var members = answer.Status is 401 or 403
@@ -55,7 +56,7 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
         Task.WhenAll(members.Select(member => AskAsync(api, member, cancellation)));
 
     private static SurveyedVoter Member(string name, string address, string apiUrl, bool hasData, bool isNonVoter) =>
-        new(name.Length > 0 ? name : address, address, ClusterView.BaseAddress(apiUrl), hasData, null) { IsNonVoter = isNonVoter };
+        new(name.Length > 0 ? name : address, address, MemberUri.Of(name, apiUrl), hasData, null) { IsNonVoter = isNonVoter };
 
     private static async Task<SurveyedVoter> AskAsync(ApiClient api, SurveyedVoter member, CancellationToken cancellation)
     {

@@ -16,6 +16,9 @@ public enum NodeAccess
 
     /// <summary>An agent runs, but has refused the credentials or the address of this command.</summary>
     Unauthorized,
+
+    /// <summary>The node's address leads to another agent, so nothing is known about the node.</summary>
+    Misdirected,
 }
 
 /// <summary>
@@ -37,8 +40,8 @@ public sealed record NodeReply(ApiAnswer? Answer, string Failure)
     /// <summary>Why the expected content is missing, with the next step.</summary>
     public string Cause => Answer is null ? Failure : RequestFailure.Of(Answer);
 
-    /// <summary>The cause if an agent runs but this command may not ask it; null otherwise.</summary>
-    public string? Denial => Access is NodeAccess.Untrusted or NodeAccess.Unauthorized ? Cause : null;
+    /// <summary>The cause if an agent runs but this command cannot ask the node; null otherwise.</summary>
+    public string? Denial => Access is NodeAccess.Untrusted or NodeAccess.Unauthorized or NodeAccess.Misdirected ? Cause : null;
 
     /// <summary>The body as a record; null without a response, for an error status, or for other content.</summary>
     public T? As<T>() where T : class => Answer?.As<T>();
@@ -46,6 +49,8 @@ public sealed record NodeReply(ApiAnswer? Answer, string Failure)
     /// <summary>A request that got no response.</summary>
     internal static NodeReply Of(Uri node, Exception error) => new(null, RequestFailure.Of(node, error))
     {
-        Access = error.InnerException is AuthenticationException ? NodeAccess.Untrusted : NodeAccess.Down,
+        Access = error is MisdirectedException ? NodeAccess.Misdirected
+            : error.InnerException is AuthenticationException ? NodeAccess.Untrusted
+            : NodeAccess.Down,
     };
 }

@@ -17,6 +17,7 @@ internal static class RequestFailure
         var kind = (error as HttpRequestException)?.HttpRequestError;
         var cause = error.GetBaseException();
         if (error is NodeWaitingException) return $"{address} is {error.Message}.";
+        if (error is MisdirectedException) return $"{address} is the wrong address. {error.Message}";
         if (error is TimeoutException || cause is TimeoutException)
             return $"{address} did not respond in time. Check the host, the agent and the firewall.";
         if (kind == HttpRequestError.NameResolutionError)

@@ -71,7 +71,8 @@ internal sealed class TlsRollout(FoundCluster cluster, Terminal terminal)
 
     private async Task<TlsReply> AskAsync(TlsMember member, TlsRequest request, CancellationToken cancellation)
     {
-        TlsAnswer answer = await client.SendAsync(new(member.ApiUrl), request, cancellation);
+        TlsAnswer answer = await client.SendAsync(new(member.ApiUrl), request, cancellation, new(cluster.Scope, member.Name));
+        if (answer.IsMisdirected) throw new CliException($"{answer.Failure} Then repeat the command.");
         return answer.Reply is { Refusal: null } reply ? reply : throw new CliException(
             $"{member.Name}: {answer.Reply?.Refusal ?? $"{answer.Failure}. Every member must answer, or be removed with 'patroni-raft raft remove {member.Name}'"}. Then repeat the command.");
     }

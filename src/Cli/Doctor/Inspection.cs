@@ -51,6 +51,7 @@ internal sealed record Inspection(IReadOnlyList<Finding> Findings, IReadOnlyList
         return Of(Check, "the agent responds", Failed, answer switch
         {
             { Report: not null } => null,
+            { Access: NodeAccess.Misdirected } => answer.Failure,
             { Status: 401 } when found.RaftPassword is not null => "the agent has another raft.password, or belongs to another cluster. "
                 + "If 'init' was run there again, stop that agent at once, because it is a second primary",
             { Status: 0 } when found.Ctl.Managed is not null && isAlive =>

@@ -42,7 +42,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     /// <summary>Restores beside the data in use, which nobody notices.</summary>
     public async Task BeginAsync(RecoveryTarget target, string? name, bool isCheck, CancellationToken cancellation)
     {
-        await RequirePrimaryAsync(cancellation);
+        ClusterView view = await RequirePrimaryAsync(cancellation);
+        string[] copyShown = DescribeCopy(copy.Note);
         if (copy.Note is { IsFilled: false } other && copy.IsBusy)
         {
             throw new CliException($"A restore to {other.Target} has been running since {TimeText.Utc(other.Begun)}. "
@@ -74,7 +75,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             return;
         }
 
-        Confirm("Start the restore?");
+        await ConfirmAsync("Start the restore?", view, copyShown, cancellation);
         using var interrupted = new CancellationTokenSource();
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal =>
         {
@@ -196,7 +197,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
         if (await copy.RecoverAsync(note, cancellation) is { } unusable) throw new CliException($"{unusable}. Nothing has changed");
         foreach (string warning in await AskPostgresAsync(() => copy.WarningsAsync(copy.Note!, cancellation))) terminal.Error.WriteLine($"Warning: {warning}.");
-        Confirm("Are you sure?");
+        await ConfirmAsync("Are you sure?", view, DescribeCopy(note), cancellation);
         if (await copy.FinishAsync(keptAt, cancellation) is { } problem)
         {
             throw new CliException($"{problem}. Nothing has changed");
@@ -349,13 +350,20 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
                 : $"Several restore methods are configured. Select one with --method: {known}");
     }
 
-    private void Confirm(string question)
+    private async Task ConfirmAsync(string question, ClusterView shown, string[] copyShown, CancellationToken cancellation)
     {
-        if (!IsForced && !terminal.Confirm(question))
+        if (IsForced) return;
+        if (!await new Confirmation(cluster, shown, terminal).AskAsync(question, cancellation))
         {
             throw new CliException("Aborting; nothing has changed");
         }
+
+        // Another command can replace the copy while the question is open.
+        Confirmation.RequireSame(copyShown, DescribeCopy(copy.Note));
     }
+
+    private static string[] DescribeCopy(RestoreNote? note) =>
+        note is null ? [] : [$"the restored copy is as of {note.Target}, and was begun at {TimeText.Utc(note.Begun)}"];
 
     private static async Task<T> AskPostgresAsync<T>(Func<Task<T>> ask)
     {

@@ -17,7 +17,7 @@ internal static class MemberChecks
     public const string Ports = "ports";
     private const long ClockToleranceMs = 2000;
 
-    public static Uri Api(NodeAddresses member) => ClusterView.BaseAddress(member.ApiUrl) ?? new("http://invalid");
+    public static Uri Api(NodeAddresses member) => MemberUri.Of(member.Name, member.ApiUrl) ?? new("http://invalid");
 
     /// <summary>The ports of other nodes that a node must reach. A witness needs no PostgreSQL port.</summary>
     public static NodePort[] TargetsOf(NodeAddresses from, IEnumerable<NodeAddresses> nodes) =>

@@ -20,12 +20,12 @@ internal static class ArchiveVerb
             if (parsed.GetValue(discard) && parsed.GetValue(dismiss)) throw new CliException("Use either --discard or --dismiss-gaps.");
             (ClusterClient cluster, ClusterView view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using ClusterClient opened = cluster;
-            ArchiveResponse archive = (await cluster.Api.GetAsync("/archive", stop)).Require<ArchiveResponse>();
-            bool hasGaps = archive.Unarchived.Any(static wal => wal.State == "gap");
+            ArchiveResponse archive = await ReadAsync(cluster, stop);
+            bool hasGaps = GapsIn(archive).Length > 0;
             foreach (UnarchivedInfo wal in archive.Unarchived) terminal.Output.WriteLine(Describe(wal));
             if (view.Leader is { } leader && ClusterView.Problems(leader).FirstOrDefault(static found => found.Code == ProblemCodes.Archiving) is { } failing)
                 terminal.Error.WriteLine($"Warning: {leader.Name}: {failing.Message}");
-            if (parsed.GetValue(discard)) return await DiscardAsync(cluster, parsed.GetValue(force), terminal, stop);
+            if (parsed.GetValue(discard)) return await DiscardAsync(cluster, view, parsed.GetValue(force), terminal, stop);
             if (!hasGaps || !parsed.GetValue(dismiss))
             {
                 terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and version 0.4.0 on all members."
@@ -36,9 +36,12 @@ internal static class ArchiveVerb
                         + "If the files are lost, take a new base backup. If the archive has them complete, use --dismiss-gaps.");
                 return hasGaps ? 1 : 0;
             }
-            if (!parsed.GetValue(force)
-                && !terminal.Confirm("The members will delete their copies, and a recovery cannot pass a missing file. Dismiss the gaps?"))
-                throw new CliException("Aborting");
+            if (!parsed.GetValue(force))
+            {
+                if (!terminal.Confirm("The members will delete their copies, and a recovery cannot pass a missing file. Dismiss the gaps?"))
+                    throw new CliException("Aborting");
+                Confirmation.RequireSame(GapsIn(archive), GapsIn(await ReadAsync(cluster, stop)));
+            }
             ApiAnswer answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/archive/gaps", null, stop);
             terminal.Output.WriteLine(answer.IsSuccess ? answer.Body : throw answer.Unexpected());
             return 0;
@@ -46,9 +49,16 @@ internal static class ArchiveVerb
         root.Subcommands.Add(command);
     }
 
-    private static async Task<int> DiscardAsync(ClusterClient cluster, bool isForced, Terminal terminal, CancellationToken cancellation)
+    private static async Task<ArchiveResponse> ReadAsync(ClusterClient cluster, CancellationToken cancellation) =>
+        (await cluster.Api.GetAsync("/archive", cancellation)).Require<ArchiveResponse>();
+
+    private static string[] GapsIn(ArchiveResponse archive) => [.. archive.Unarchived.Where(static wal => wal.State == "gap").Select(Describe)];
+
+    private static async Task<int> DiscardAsync(
+        ClusterClient cluster, ClusterView view, bool isForced, Terminal terminal, CancellationToken cancellation)
     {
-        if (!isForced && !terminal.Confirm("No existing backup can be recovered past the discarded WAL. Discard the unarchived WAL on all members?"))
+        if (!isForced && !await new Confirmation(cluster, view, terminal).AskAsync(
+            "No existing backup can be recovered past the discarded WAL. Discard the unarchived WAL on all members?", cancellation))
             throw new CliException("Aborting");
         ApiAnswer answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/archive/unarchived", null, cancellation);
         terminal.Output.WriteLine(answer.IsSuccess ? answer.Body : throw answer.Unexpected());

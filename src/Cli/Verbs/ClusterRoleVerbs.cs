@@ -77,7 +77,8 @@ internal static class ClusterRoleVerbs
         if (isCheck) return OperationDisplay.Plan(await StartAsync(operations, view, wish, isCheck, cancellation), terminal);
         terminal.Output.WriteLine("Current cluster topology");
         ClusterVerb.PrintMembers(view, terminal);
-        if (!wish.Force && !terminal.Confirm($"Are you sure you want to {wish.Verb}e {view.Scope} cluster?"))
+        if (!wish.Force && !await new Confirmation(cluster, view, terminal)
+            .AskAsync($"Are you sure you want to {wish.Verb}e {view.Scope} cluster?", cancellation))
         {
             throw new CliException($"Aborted cluster {wish.Verb}ion");
         }

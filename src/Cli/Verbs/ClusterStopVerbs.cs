@@ -48,7 +48,8 @@ internal static class ClusterStopVerbs
         if (view.Leader is null) throw new CliException("The cluster has no leader. Run 'patroni-raft explain', or stop the agents' services.");
         if ((await cluster.Api.GetAsync("/state", cancellation)).Require<StateResponse>().Operation is not null)
             throw new CliException("A cluster operation is running. Wait for its end, or cancel it. See 'patroni-raft operation list'.");
-        if (!isForced && !terminal.Confirm($"PostgreSQL will stop on all members of {view.Scope}, until you run 'start-cluster'. Are you sure?"))
+        if (!isForced && !await new Confirmation(cluster, view, terminal).AskAsync(
+            $"PostgreSQL will stop on all members of {view.Scope}, until you run 'start-cluster'. Are you sure?", cancellation))
             throw new CliException("Aborting stop-cluster");
 
         await SetAsync(cluster, new SettingScalar("true", SettingScalarKind.Boolean), cancellation);

@@ -45,6 +45,7 @@ internal static class FlushVerb
             }
 
             MemberSelection.Confirm(chosen, parsed.GetValue(force), "flush", terminal);
+            if (!parsed.GetValue(force)) await new Confirmation(cluster, view, terminal).RequireUnchangedAsync(stop);
             return await MemberSelection.ForEachAsync(chosen, member => FlushRestartAsync(cluster, view, member, terminal, stop), "flush scheduled restart",
                 terminal);
         });
@@ -81,7 +82,8 @@ internal static class FlushVerb
             ApiAnswer answer;
             try
             {
-                answer = await cluster.Api.ChangeOnlyAsync(ClusterView.Api(member)!, HttpMethod.Delete, "/switchover", null, cancellation);
+                var address = MemberUri.ForAnyMember(ClusterView.Api(member)!);
+                answer = await cluster.Api.ChangeOnlyAsync(address, HttpMethod.Delete, "/switchover", null, cancellation);
             }
             catch (CliException e)
             {

@@ -44,9 +44,11 @@ internal static class ModeVerbs
             var (scope, who) = ClusterVerb.Split(parsed.GetValue(member));
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, scope, stop);
             using var opened = cluster;
-            if (isFence && !parsed.GetValue(force) && !terminal.Confirm(await QuestionAsync(cluster, view, who, stop)))
+            if (isFence && !parsed.GetValue(force))
             {
-                throw new CliException("Aborting");
+                var question = await QuestionAsync(cluster, view, who, stop);
+                if (!await new Confirmation(cluster, view, terminal).AskAsync(question, stop)) throw new CliException("Aborting");
+                Confirmation.RequireSame([question], [await QuestionAsync(cluster, view, who, stop)]);
             }
 
             var body = parsed.GetValue(term) is { } age ? new ModeRequest((long)age.TotalSeconds) : null;

@@ -166,22 +166,27 @@ internal static class NodeVerbs
     {
         var result = ConfigurationLoader.Load(request);
         // The checks run PostgreSQL's programs, which the agent's user may be able to replace.
-        if (isAgent || result.Configuration is not { IsWitness: false } node || AgentUser.Of(node) is not { IsRoot: true } user) return Check(result, further);
+        if (isAgent || result.Configuration is not { IsWitness: false } node || AgentUser.Of(node) is not { IsRoot: true } user)
+            return Check(result, further, isAgent);
         result = user.Load(request);
-        var (seen, problems) = user.Run(() => Check(result, further));
+        var (seen, problems) = user.Run(() => Check(result, further, isAgent));
         return (problems.Count == 0 ? seen : seen with { Notices = [.. seen.Notices, $"the checks ran as the user {user.Name}"] }, problems);
     }
 
     private static (ConfigurationResult, IReadOnlyList<ConfigurationProblem>) Check(
-        ConfigurationResult result, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further)
+        ConfigurationResult result, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further, bool isAgent)
     {
         if (result.Configuration is not { } read) return (result, result.Problems);
         List<ConfigurationProblem> problems = [.. HostChecks.Check(read), .. further(read)];
         List<string> notices = [.. result.Notices, .. UserCommands.NotesOf(read)];
-        // A member starts all the same: its PostgreSQL may need the agent.
         bool isFirstStart = HostChecks.IsFirstStart(read);
-        if (isFirstStart) problems.AddRange(LoopbackCheck.Of(read));
-        else notices.AddRange(LoopbackCheck.Of(read).Select(static problem => problem.ToString()));
+        ConfigurationProblem[] addresses =
+            [.. LoopbackCheck.Of(read), .. result.Warnings.Where(static warning => warning.Kind == ConfigurationProblemKind.Conflict)];
+        string[] told = [.. addresses.Select(static problem => problem.ToString())];
+        notices.RemoveAll(told.Contains);
+        // A member starts all the same: its PostgreSQL may need the agent.
+        if (isAgent && !isFirstStart) notices.AddRange(told);
+        else problems.AddRange(addresses);
         if (isFirstStart && read.Postgresql is { } local) DynamicConfigurationCache.Read(local.DataDirectory, problems);
         var isIgnored = problems.ToLookup(static problem => problem.Kind == ConfigurationProblemKind.Ignored);
         return ((result with { Notices = notices }).Warn(isIgnored[true]), ConfigurationProblem.Bounded(isIgnored[false]));

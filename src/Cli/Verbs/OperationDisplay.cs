@@ -80,7 +80,9 @@ internal static class OperationDisplay
         OperationPlanResponse plan = await SendAsync(consent.IsCheck || !consent.IsForced);
         Plan(plan, terminal);
         if (consent.IsCheck) return null;
-        if (!consent.IsForced && !terminal.Confirm($"Are you sure you want to {consent.Action}?")) throw new CliException($"Aborted {consent.Name}");
+        var confirmation = new Confirmation(cluster, view, terminal);
+        if (!consent.IsForced && !await confirmation.AskAsync($"Are you sure you want to {consent.Action}?", cancellation))
+            throw new CliException($"Aborted {consent.Name}");
         return plan.Operation ?? (await SendAsync(false)).Operation;
     }
 

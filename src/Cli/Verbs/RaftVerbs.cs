@@ -81,12 +81,9 @@ internal static class RaftVerbs
             var who = parsed.GetValue(address)!;
             if (!parsed.GetValue(force))
             {
-                var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
-                FailoverLimit? limit = await LimitAsync(cluster.Api, survey, survey.Voters.Count(v => v.HasData) + 1, stop);
-                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length, limit)
-                    + "\nA node with raft.voter: false does not change these numbers.",
-                    $"Are you sure you want to add {who} to the Raft group?",
-                    "Aborting addition");
+                var consequence = await AdditionAsync(cluster.Api, who, stop);
+                Confirm(terminal, consequence, $"Are you sure you want to add {who} to the Raft group?", "Aborting addition");
+                Confirmation.RequireSame(consequence.Split('\n'), (await AdditionAsync(cluster.Api, who, stop)).Split('\n'));
             }
 
             var body = new AddVoterRequest(who, parsed.GetValue(name));
@@ -94,6 +91,28 @@ internal static class RaftVerbs
                 $"{who} was added to the Raft group", terminal);
         });
         return command;
+    }
+
+    private static async Task<string> AdditionAsync(ApiClient api, string who, CancellationToken cancellation)
+    {
+        var survey = await GroupSurvey.TakeAsync(api, cancellation);
+        FailoverLimit? limit = await LimitAsync(api, survey, survey.Voters.Count(v => v.HasData) + 1, cancellation);
+        return VoterArithmetic.Adding(who, survey.Voters.Length, limit) + "\nA node with raft.voter: false does not change these numbers.";
+    }
+
+    private static async Task<string> RemovalAsync(ApiClient api, string who, CancellationToken cancellation)
+    {
+        var survey = await GroupSurvey.TakeAsync(api, cancellation);
+        if (survey.NonVoters.Any(v => v.Name == who || v.Address == who)) return $"{who} is a non-voter, so the quorum does not change.";
+        var others = survey.Voters.Where(v => v.Name != who && v.Address != who).ToList();
+        if (others.Count == survey.Voters.Length)
+        {
+            throw new CliException($"{who} is not a voter of the Raft group. The voters are: "
+                + $"{string.Join(", ", others.Select(v => v.Name))}");
+        }
+
+        return VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Runs),
+            await LimitAsync(api, survey, others.Count(v => v.HasData), cancellation));
     }
 
     private static Command Remove(ClientOptionSet client, Terminal terminal)
@@ -113,20 +132,12 @@ internal static class RaftVerbs
             var who = parsed.GetValue(member)!;
             if (!parsed.GetValue(force))
             {
-                var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
-                var others = survey.Voters.Where(v => v.Name != who && v.Address != who).ToList();
-                bool isNonVoter = survey.NonVoters.Any(v => v.Name == who || v.Address == who);
-                if (others.Count == survey.Voters.Length && !isNonVoter)
-                {
-                    throw new CliException($"{who} is not a voter of the Raft group. The voters are: "
-                        + $"{string.Join(", ", others.Select(v => v.Name))}");
-                }
-
-                Confirm(terminal,
-                    isNonVoter ? $"{who} is a non-voter, so the quorum does not change."
-                        : VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Runs),
-                            await LimitAsync(cluster.Api, survey, others.Count(v => v.HasData), stop)),
-                    $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
+                var view = await cluster.ReadAsync(stop);
+                var consequence = await RemovalAsync(cluster.Api, who, stop);
+                Confirm(terminal, consequence, $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
+                Confirmation.RequireSame(consequence.Split('\n'), (await RemovalAsync(cluster.Api, who, stop)).Split('\n'));
+                // The operator may stop the member before answering, so only a change of the leader counts.
+                Confirmation.RequireSame(LeaderFact(view, who), LeaderFact(await cluster.ReadAsync(stop), who));
             }
 
             var body = parsed.GetValue(stopped) ? new RemoveVoterRequest(PostgresIsStopped: true) : null;
@@ -209,11 +220,13 @@ internal static class RaftVerbs
             var who = parsed.GetValue(leader)!;
             if (!parsed.GetValue(force))
             {
+                var confirmation = new Confirmation(cluster, await cluster.ReadAsync(stop), terminal);
                 Confirm(
                     terminal,
                     $"The lease of {who} does not expire, because of the cluster pause. "
                         + $"If PostgreSQL is still running on {who}, revoking the lease causes split brain and data loss.",
                     $"Is PostgreSQL stopped on {who}, and do you want to revoke the lease?", "Aborting");
+                await confirmation.RequireUnchangedAsync(stop);
             }
 
             return Report(await cluster.Api.ChangeAsync(null, HttpMethod.Post, "/raft/expire", new ExpireRequest(who), stop),
@@ -221,6 +234,8 @@ internal static class RaftVerbs
         });
         return command;
     }
+
+    private static string[] LeaderFact(ClusterView view, string who) => view.Leader?.Name == who ? [$"{who} is the leader"] : [];
 
     private static void Confirm(Terminal terminal, string consequence, string question, string aborting)
     {
@@ -232,12 +247,15 @@ internal static class RaftVerbs
     }
 
     /// <summary>Only the group's leader changes its members; null when no node knows who that is.</summary>
-    private static async Task<Uri?> LeaderAsync(ClusterClient cluster, CancellationToken cancellation) =>
-        LeaderIn((await cluster.Api.GetAsync("/raft/members", cancellation)).As<RaftMembersResponse>());
+    private static async Task<Uri?> LeaderAsync(ClusterClient cluster, CancellationToken cancellation)
+    {
+        await cluster.Api.IdentifyAsync(cancellation);
+        return LeaderIn((await cluster.Api.GetAsync("/raft/members", cancellation)).As<RaftMembersResponse>());
+    }
 
     /// <summary>API of the leader that an answer of <c>GET /raft/members</c> names.</summary>
     private static Uri? LeaderIn(RaftMembersResponse? group) =>
-        ClusterView.BaseAddress(group?.Members.FirstOrDefault(static member => member.Role == "leader")?.ApiUrl);
+        group?.Members.FirstOrDefault(static member => member.Role == "leader") is { } leader ? MemberUri.Of(leader.Name, leader.ApiUrl) : null;
 
     private static int Report(ApiAnswer answer, string done, Terminal terminal)
     {

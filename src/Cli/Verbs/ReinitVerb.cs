@@ -55,6 +55,7 @@ internal static class ReinitVerb
             }
 
             MemberSelection.Confirm(chosen, forced, "reinitialize", terminal);
+            if (!forced) await new Confirmation(cluster, view, terminal).RequireUnchangedAsync(stop);
             var started = new List<(string, Uri, ReinitWait.Former)>();
             var code = await MemberSelection.ForEachAsync(chosen, async member =>
             {
@@ -87,7 +88,9 @@ internal static class ReinitVerb
             var answer = await cluster.Api.ChangeOnlyAsync(MemberSelection.Api(view, member), HttpMethod.Post, "/reinitialize", body, cancellation);
             if (MemberSelection.Report(answer, member, "reinitialize", terminal)) return Outcome.Started;
             if (force || answer.Code != ReplyCodes.Busy) return Outcome.Refused;
-            if (!terminal.Confirm("Do you want to cancel it and reinitialize anyway?")) return Outcome.LeftAlone;
+            // The members before this one have changed, because this command re-clones them.
+            var confirmation = new Confirmation(cluster, await cluster.ReadAsync(cancellation), terminal);
+            if (!await confirmation.AskAsync("Do you want to cancel it and reinitialize anyway?", cancellation)) return Outcome.LeftAlone;
             force = true;
         }
     }

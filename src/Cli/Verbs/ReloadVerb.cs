@@ -21,6 +21,7 @@ internal static class ReloadVerb
             var chosen = MemberSelection.Choose(view, named, parsed.GetValue(role) ?? "any", parsed.GetValue(force), "reload",
                 terminal);
             MemberSelection.Confirm(chosen, parsed.GetValue(force), "reload", terminal);
+            if (!parsed.GetValue(force)) await new Confirmation(cluster, view, terminal).RequireUnchangedAsync(stop);
             var loopWait = SettingHints.Seconds(await cluster.LoopWaitMsAsync(stop));
             return await MemberSelection.ForEachAsync(chosen, async member =>
             {

@@ -22,6 +22,7 @@ internal static class RemoveVerb
             using var opened = cluster;
             terminal.Output.Write(MemberTable.Render(view, terminal, ListVerbs.FormatOf(parsed.GetValue(format))));
             Confirm(view, terminal);
+            await new Confirmation(cluster, view, terminal).RequireUnchangedAsync(stop);
             var answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/cluster", new RemoveClusterRequest(view.Scope), stop);
             if (!answer.IsSuccess)
             {

@@ -61,10 +61,22 @@ internal static partial class RestartVerb
             var wish = new Wish(parsed.GetValue(any), parsed.GetValue(scheduled), parsed.GetValue(version), parsed.GetValue(pending), parsed.GetValue(timeout),
                 parsed.GetValue(force));
             var (body, targets) = Complete(wish, view, chosen, terminal);
-            return await MemberSelection.ForEachAsync(targets, member => RestartAsync(cluster, view, member, body, wish.Force, terminal, stop), "restart",
-                terminal);
+            if (!wish.Force) await new Confirmation(cluster, view, terminal).RequireUnchangedAsync(stop);
+            var reliesOnRoles = !wish.Force || parsed.GetValue(role) is not (null or "any");
+            return await MemberSelection.ForEachAsync(targets, async member =>
+            {
+                if (!reliesOnRoles || !await HasBecomeLeaderAsync(cluster, view, member, stop))
+                    return await RestartAsync(cluster, view, member, body, wish.Force, terminal, stop);
+                terminal.Output.WriteLine($"Failed: restart for member {member}, which has become the leader since it was chosen. "
+                    + "To restart the leader, repeat the command for that member.");
+                return false;
+            }, "restart", terminal);
         });
     }
+
+    /// <summary>The restarts of the earlier members take time, and can cause a failover themselves.</summary>
+    private static async Task<bool> HasBecomeLeaderAsync(ClusterClient cluster, ClusterView shown, string member, CancellationToken cancellation) =>
+        shown.Leader?.Name != member && (await cluster.ReadAsync(cancellation)).Leader?.Name == member;
 
     internal static double? Seconds(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) is { } text
         ? SettingReader.Milliseconds(new SettingScalar(text, SettingScalarKind.Text)) / 1000d

@@ -45,7 +45,7 @@ internal static class SecretsVerb
 
     private static string WhyUnknown(NodeReply? reply) => reply switch
     {
-        { Access: NodeAccess.Untrusted } => $"was not checked: {reply.Failure}",
+        { Access: NodeAccess.Untrusted or NodeAccess.Misdirected } => $"was not checked: {reply.Failure}",
         null or { Answer: null } => "does not answer. Start its agent, or remove the member, before you change a password.",
         { Access: NodeAccess.Unauthorized } => $"refused the request (HTTP {reply.Answer.Status}). This command has no raft.password, "
             + "or one that the member has not loaded. Run the command on that member. Without raft.password, check the credentials of the REST API.",

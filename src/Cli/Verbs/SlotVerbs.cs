@@ -28,7 +28,7 @@ internal static class SlotVerbs
             if (parsed.GetValue(drop) is { } slot)
             {
                 var owners = members.Where(m => m.Slots?.Any(s => s.Name == slot) == true).ToList();
-                var code = await DropAsync(cluster, owners, slot, parsed.GetValue(force), terminal, stop);
+                var code = await DropAsync(cluster, view, owners, slot, parsed.GetValue(force), terminal, stop);
                 foreach (var absent in members.Where(static m => m.AbsentSince is not null))
                 {
                     terminal.Error.WriteLine($"Note: {absent.Member} is not reporting and may also have this slot. "
@@ -45,7 +45,8 @@ internal static class SlotVerbs
     }
 
     private static async Task<int> DropAsync(
-        ClusterClient cluster, List<MemberSlots> owners, string slot, bool force, Terminal terminal, CancellationToken cancellation)
+        ClusterClient cluster, ClusterView view, List<MemberSlots> owners, string slot, bool force, Terminal terminal,
+        CancellationToken cancellation)
     {
         if (owners.Count == 0)
         {
@@ -53,8 +54,8 @@ internal static class SlotVerbs
         }
 
         var where = string.Join(", ", owners.Select(static m => m.Member));
-        if (!force && !terminal.Confirm(
-            $"The slot's consumer will lose its position. Are you sure you want to drop replication slot {slot} on {where}?"))
+        if (!force && !await new Confirmation(cluster, view, terminal).AskAsync(
+            $"The slot's consumer will lose its position. Are you sure you want to drop replication slot {slot} on {where}?", cancellation))
         {
             throw new CliException("Aborting");
         }

@@ -116,6 +116,7 @@ internal static class SwitchoverVerbs
         await TellArchiveAsync(cluster, view, terminal, cancellation);
         await WarnOfCandidatesAsync(cluster, wish, view, terminal, cancellation);
         Confirm(wish, view, at, terminal);
+        if (!wish.Force) await new Confirmation(cluster, view, terminal).RequireUnchangedAsync(cancellation);
         return await SendAsync(cluster, wish, view, at, terminal, cancellation);
     }
 

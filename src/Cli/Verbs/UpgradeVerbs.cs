@@ -38,7 +38,8 @@ internal static class UpgradeVerbs
                 await OperationDisplay.WaitAsync(operations, checks.Operation!, terminal, cancellation);
             }
             if (parsed.GetValue(check)) return 0;
-            if (!parsed.GetValue(force) && !terminal.Confirm($"Are you sure you want to {string.Format(null, question, view.Scope)}?"))
+            if (!parsed.GetValue(force) && !await new Confirmation(cluster, view, terminal)
+                .AskAsync($"Are you sure you want to {string.Format(null, question, view.Scope)}?", cancellation))
                 throw new CliException("Aborted");
 
             OperationInfo operation = (await operations.StartAsync(view, kind, parameters, json, isCheck: false, cancellation)).Operation!;

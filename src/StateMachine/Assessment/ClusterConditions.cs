@@ -67,6 +67,7 @@ public static class ClusterConditions
         found.AddRange(OwnCertificateRules.Deviating(state).Select(static name => new Condition(
             ConditionSource.Cluster, ProblemCodes.MixedCertificates, "PostgreSQL has its own certificate here, but the managed one on "
             + "other members, so verifying clients can fail; remove its ssl_cert_file and ssl_key_file, or set them on all members", [name])));
+        found.AddRange(AddressConditions.Of(state));
         found.AddRange(PathConditions.OfVirtualIps(state));
         // A leader that has stopped renewing may be lost, whatever its last report says.
         if (!found.Exists(static known => known.Code == ProblemCodes.LeaseOverdue)) found.AddRange(PathConditions.Of(state, inputs.UnixMs));

@@ -5,6 +5,10 @@ internal static class ClusterConditionKinds
 {
     public static ConditionKind[] Rows() =>
     [
+        new("address.wrong", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
+            "An advertised address cannot lead to its node: several nodes have it, it is a loopback address in a cluster of "
+                + "several machines, or another agent answers there.",
+            "[Correct the address](troubleshooting.md#an-address-leads-to-another-member)."),
         new("agent.job-failed", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "A background job of the agent fails repeatedly.",
             "Fix the error in the message. The agent retries every 5 s."),

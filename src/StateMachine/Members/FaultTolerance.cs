@@ -28,9 +28,17 @@ public static class FaultTolerance
     /// <summary>The problem of voters with the same host address, or null. Loopback addresses mean a test cluster.</summary>
     public static MemberProblem? SharedHost(ClusterState state) => SharedHost(
         from peer in state.Peers.Values
-        let host = peer.RaftAddress[..Math.Max(0, peer.RaftAddress.LastIndexOf(':'))]
-        where !peer.IsNonVoter && host is not ("" or "localhost" or "[::1]") && !host.StartsWith("127.", StringComparison.Ordinal)
+        let host = MachineOf(peer)
+        where !peer.IsNonVoter && host is not null
         select (peer.Name.Value, host));
+
+    /// <summary>The host of a node's Raft address; null for a loopback address.</summary>
+    public static string? MachineOf(Peer peer) =>
+        peer.RaftAddress[..Math.Max(0, peer.RaftAddress.LastIndexOf(':'))] is { Length: > 0 } host && !IsLoopback(host) ? host : null;
+
+    /// <summary>Whether a host is written as a loopback address. Names are not resolved.</summary>
+    public static bool IsLoopback(string host) =>
+        host is "localhost" or "::1" or "[::1]" || host.StartsWith("127.", StringComparison.Ordinal);
 
     /// <summary>The problem of the first address that several voters have, or null.</summary>
     public static MemberProblem? SharedHost(IEnumerable<(string Voter, string Host)> addresses) => addresses

@@ -11,6 +11,8 @@ public static class ProblemCodes
     public const string Address = "vip.failed";
     /// <summary>A possible primary has other addresses in its <c>vip</c> section than the leader.</summary>
     public const string AddressDiffers = "vip.differs";
+    /// <summary>An advertised address cannot lead to its node.</summary>
+    public const string WrongAddress = "address.wrong";
     /// <summary>Another voter does not answer this member on the port of its REST API.</summary>
     public const string ApiLink = "api.link";
     /// <summary>One address of the applications is broken, and another works.</summary>

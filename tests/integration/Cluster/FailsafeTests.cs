@@ -51,7 +51,22 @@ public sealed class FailsafeTests
         await cluster.WholeAsync();
         await writer.MoreAsync(20);
         Assert.False(await ActiveAsync(await cluster.PrimaryAsync()));
+        await OnePromiseDoesNotCountTwiceAsync(cluster);
     });
+
+    /// <summary>A member that advertises the address of another gives no promise, and could be elected.</summary>
+    private static async Task OnePromiseDoesNotCountTwiceAsync(TestCluster cluster)
+    {
+        TestNode primary = await cluster.PrimaryAsync();
+        TestNode[] replicas = [.. cluster.DataNodes.Where(node => node != primary)];
+        await cluster.AdvertiseAsync(replicas[0], replicas[1]);
+        await Wait.UntilAsync("that address in the topology", async () =>
+            await primary.GetAsync("/failsafe") is { Json: JsonObject { Count: 3 } topology }
+            && (string?)topology[replicas[0].Name] == replicas[1].ApiUrl + "/patroni");
+        foreach (TestNode node in cluster.Nodes) node.RaftProxy!.Cut(true);
+        await Wait.UntilAsync("the primary to be read-only without a promise of every member",
+            async () => await primary.TrySqlAsync("SELECT pg_is_in_recovery()") is true);
+    }
 
     private static async Task CutAsync(TestCluster cluster, TestNode primary, TestNode[] replicas)
     {

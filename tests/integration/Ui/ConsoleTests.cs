@@ -224,6 +224,7 @@ public sealed class ConsoleTests
     {
         await cluster.WholeAsync();
         TestNode primary = await cluster.PrimaryAsync(), other = cluster.DataNodes.First(node => node != origin && node != primary);
+        await browser.UntilAsync("the page to show both replicas", "document.querySelectorAll('#edges .flows').length === 2");
         await browser.EvaluateAsync($"document.querySelector('[data-do=node][data-name={other.Name}]').click()");
         await browser.EvaluateAsync("document.querySelector('#dialog .choices button').click()");
         await ConfirmAsync(browser, other.Name, "größere Puffer");
@@ -255,7 +256,8 @@ public sealed class ConsoleTests
         {
           const real = window.fetch, feed = { name: 'feed', type: 'logical', database: 'shop' };
           window.fetch = async (url, options) => url.endsWith('/slots')
-            ? new Response(JSON.stringify({ slots: url.startsWith('{{primary.ApiUrl}}/') ? [feed] : [] }))
+            ? new Response(JSON.stringify({
+              ...await (await real(url, options)).json(), slots: url.startsWith('{{primary.ApiUrl}}/') ? [feed] : [] }))
             : real(url, options);
           undefined;
         }

@@ -67,7 +67,8 @@ public sealed partial class ConsoleEndpointTests
         Assert.Equal((200, "http://127.0.0.1:8401"), (status, acted.Headers.GetValues("Access-Control-Allow-Origin").Single()));
         (status, _, HttpResponseMessage asked) = await api.SendForHeadersAsync("OPTIONS", "/restart", null, ("Origin", "http://127.0.0.1:8401"),
             ("Access-Control-Request-Method", "POST"));
-        Assert.Equal((204, "authorization, content-type, if-match, Raft-Reason"), (status, asked.Headers.GetValues("Access-Control-Allow-Headers").Single()));
+        Assert.Equal((204, "authorization, content-type, if-match, Raft-Reason, Raft-Cluster, Raft-Member"),
+            (status, asked.Headers.GetValues("Access-Control-Allow-Headers").Single()));
         Assert.Equal(3, api.Node.Operations.Count);
         // Without an origin an OPTIONS is the health check that it always was.
         Assert.Equal(503, (await api.SendAsync("OPTIONS", "/restart", null, ("Access-Control-Request-Method", "POST"))).Status);

@@ -35,7 +35,7 @@ public sealed class SecondCredentialsTests
         NodeConfiguration node = fixture.Load(ConfigurationFixture.Minimal,
             set: [$"restapi.authentication={{username: admin, password: old, second_username: ops, second_password: {second}}}"]).Configuration!;
         using var peers = new PeerApi(new(new(), node), null);
-        using HttpResponseMessage answer = await peers.PostAsync($"{api.Client.BaseAddress}reload", "{}"u8.ToArray(), CancellationToken.None);
+        using HttpResponseMessage answer = await peers.PostAsync($"{api.Client.BaseAddress}reload", null, "{}"u8.ToArray(), CancellationToken.None);
         Assert.Equal(status, answer.StatusCode);
     }
 

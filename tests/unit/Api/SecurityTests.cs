@@ -305,6 +305,7 @@ public sealed class SecurityTests : IDisposable
         {
             Path = files.Write(ConfigurationFixture.Minimal + $"ctl: {{ cacert: {tls.CaFile}{(hasCertificate ? $", certfile: {file}" : "")} }}\n"),
             BaseDirectory = files.Directory,
+            Overrides = [$"scope={standby.Snapshot.Scope}"],
         };
         var configuration = new ConfigurationStore(request, ConfigurationLoader.Load(request).Configuration!);
 

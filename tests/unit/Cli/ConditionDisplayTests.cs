@@ -113,7 +113,7 @@ public sealed class ConditionDisplayTests
     {
         await using ApiFixture api = await StartAsync("""{"synchronous_mode": true}""");
         Assert.DoesNotContain("failover_limit", (await api.SendAsync("GET", "/explain")).Text);
-        for (int i = 3; i < 5; i++) api.Node.Do(new RegisterPeer(new(new($"node{i}"), $"127.0.0.1:740{i}", Url(api), PeerKind.Data)));
+        for (int i = 3; i < 5; i++) api.Node.Do(new RegisterPeer(new(new($"node{i}"), $"127.0.0.1:740{i}", Url(api, i), PeerKind.Data)));
         Assert.Equal(new FailoverLimitInfo(1, 2, "set synchronous_node_count to 2"),
             ApiJson.Read<ExplainResponse>((await api.SendAsync("GET", "/explain")).Text)!.FailoverLimit);
     }
@@ -132,15 +132,18 @@ public sealed class ConditionDisplayTests
 
     private static string Url(ApiFixture api) => $"http://127.0.0.1:{api.Host.Port}";
 
+    /// <summary>Only the leader has an agent. The ports of the other nodes are closed.</summary>
+    private static string Url(ApiFixture api, int node) => node == 0 ? Url(api) : $"http://127.0.0.1:{node}";
+
     private static MemberReport ReportOf(ApiFixture api, int node) => RecordedCluster.Report(node) with
-    { ApiUrl = $"{Url(api)}/patroni", FeatureLevel = FeatureLevels.SupportedFeatureLevel };
+    { ApiUrl = $"{Url(api, node)}/patroni", FeatureLevel = FeatureLevels.SupportedFeatureLevel };
 
     private static async Task<ApiFixture> StartAsync(string config = RecordedCluster.Config)
     {
         ApiFixture api = await ApiFixture.StartAsync(RecordedCluster.Node(0, config));
         for (int i = 0; i < 3; i++)
         {
-            api.Node.Do(new RegisterPeer(new(RecordedCluster.Name(i), $"127.0.0.1:740{i}", Url(api), PeerKind.Data)));
+            api.Node.Do(new RegisterPeer(new(RecordedCluster.Name(i), $"127.0.0.1:740{i}", Url(api, i), PeerKind.Data)));
             api.Node.Do(new TouchMember(RecordedCluster.Name(i), ReportOf(api, i)));
         }
         api.Node.Do(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));

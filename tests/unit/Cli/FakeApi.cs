@@ -31,6 +31,9 @@ internal sealed class FakeApi : IAsyncDisposable
     /// <summary>Told "METHOD /path" of what was answered.</summary>
     public Action<string> Answered { get; set; } = static _ => { };
 
+    /// <summary>False for an agent that ignores the names in a request, and always answers as node0.</summary>
+    public bool IsEveryMember { get; set; } = true;
+
     public string Url => app.Urls.First();
 
     public static async Task<FakeApi> StartAsync()
@@ -90,6 +93,9 @@ internal sealed class FakeApi : IAsyncDisposable
         if (context.Request.Method != "GET") context.Response.Headers["Raft-Code"] = Code;
         // Before the client has it: whatever changes now counts for its next question.
         Answered(key);
+        // This one server stands for all members.
+        if (key == "GET /patroni" && IsEveryMember && context.Request.Headers["Raft-Member"] is [{ } member])
+            body = body.Replace("\"name\": \"node0\"", $"\"name\": \"{member}\"");
         await context.Response.WriteAsync(body.Replace("URL", Url));
     }
 }

@@ -16,8 +16,8 @@ public sealed class MemberAccessTests : IAsyncLifetime
         + "|did not report|remove (it|the member)|join --replace|(?m:^failed)";
 
     private readonly string directory = Directory.CreateTempSubdirectory("access-").FullName;
+    private readonly List<ApiHost> members = [];
     private ApiFixture entry = null!;
-    private ApiHost members = null!;
 
     public async Task InitializeAsync()
     {
@@ -28,15 +28,15 @@ public sealed class MemberAccessTests : IAsyncLifetime
         await File.WriteAllTextAsync(PathOf("ca.crt"), authority.Certificate.ExportCertificatePem());
         ApiOptions options = ApiFixture.Options with { Authentication = new("admin", "secret") };
         entry = await ApiFixture.StartAsync(options: options);
-        members = await ApiHost.StartAsync(entry.Node,
-            options with { Tls = new(PathOf("server.crt"), PathOf("server.key"), null, null, ClientVerification.None) },
-            NullLoggerFactory.Instance);
-        Advertise($"https://127.0.0.1:{members.Port}");
+        options = options with { Tls = new(PathOf("server.crt"), PathOf("server.key"), null, null, ClientVerification.None) };
+        for (int i = 0; i < 3; i++)
+            members.Add(await ApiHost.StartAsync(i == 0 ? entry.Node : RecordedCluster.Node(i), options, NullLoggerFactory.Instance));
+        Advertise(node => $"https://127.0.0.1:{members[node].Port}");
     }
 
     public async Task DisposeAsync()
     {
-        await members.DisposeAsync();
+        foreach (ApiHost member in members) await member.DisposeAsync();
         await entry.DisposeAsync();
         Directory.Delete(directory, recursive: true);
     }
@@ -78,18 +78,28 @@ public sealed class MemberAccessTests : IAsyncLifetime
     [Fact]
     public async Task Members_that_are_down_are_still_reported_as_down()
     {
-        Advertise("http://127.0.0.1:1");
+        Advertise(static _ => "http://127.0.0.1:1");
         Assert.Contains("only 0 of 3 voters respond", (await RunAsync("doctor")).Printed);
         Assert.Equal(2, (await RunAsync("check node_is_alive --member node1")).Code);
         Assert.Contains("refused the connection", (await RunAsync("check replication_slots")).Printed);
     }
 
+    [Fact]
+    public async Task Configuration_whose_address_leads_to_another_cluster_is_refused()
+    {
+        await File.WriteAllTextAsync(PathOf("other.yml"), $"scope: other\nrestapi: {{connect_address: '127.0.0.1:{entry.Host.Port}'}}\n");
+        (int code, _, string error) = await FakeApi.RunAsync(["reinit", "node1", "--force", "-c", PathOf("other.yml")]);
+        Assert.Contains("has reached node0 of cluster lab", error);
+        Assert.Equal(1, code);
+    }
+
     private string PathOf(string file) => Path.Combine(directory, file);
 
-    private void Advertise(string url)
+    private void Advertise(Func<int, string> urlOf)
     {
         for (int i = 0; i < 3; i++)
         {
+            string url = urlOf(i);
             entry.Node.Do(new RegisterPeer(new(RecordedCluster.Name(i), $"127.0.0.1:740{i}", url, PeerKind.Data)));
             entry.Node.Do(new TouchMember(RecordedCluster.Name(i), RecordedCluster.Report(i) with { ApiUrl = $"{url}/patroni" }));
         }

@@ -25,4 +25,17 @@ public sealed class LoopbackCheckTests
         });
         Assert.Equal(paths, string.Join(' ', problems.Select(static problem => problem.Path)));
     }
+
+    [Theory]
+    [InlineData("restapi.connect_address", "203.0.113.2", "restapi.connect_address=127.0.0.1:8008")]
+    [InlineData("postgresql.connect_address", "203.0.113.2", "postgresql.connect_address=localhost:5432")]
+    [InlineData("", "203.0.113.2", "restapi.connect_address=198.51.100.1:18008")]
+    [InlineData("", "127.0.0.2", "restapi.connect_address=127.0.0.1:8008")]
+    public void Advertised_loopback_is_a_problem_when_a_peer_is_on_another_machine(string paths, string peer, string address)
+    {
+        using var fixture = new ConfigurationFixture();
+        var node = fixture.Load(ConfigurationFixture.Minimal.Replace("127.0.0.1", "203.0.113.1"),
+            set: ["raft.password=x", $"raft.partner_addrs=[{peer}:7008]", address]).Configuration!;
+        Assert.Equal(paths, string.Join(' ', LoopbackCheck.Of(node).Select(static problem => problem.Path)));
+    }
 }

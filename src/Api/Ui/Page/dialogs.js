@@ -13,8 +13,21 @@ function openDialog(title, ...content) {
 /** Why somebody does it, for the history of the cluster. */
 const reasonField = () => el('input.reason', { 'aria-label': 'Reason', placeholder: 'Reason, for the audit (optional)', maxlength: 300, autocomplete: 'off' });
 
+/** What decides the consequences of an action, as sentences. Positions and lag change all the time, and are left out. */
+const factsOf = cluster => [`the cluster ${cluster.scope} is ${cluster.pause ? 'paused' : 'not paused'}`, ...cluster.members.map(one =>
+  `${one.name} has the role ${one.role}, and is ${['running', 'streaming', 'in archive recovery'].includes(one.state) ? 'running' : 'not running'}`)];
+
+/** A dialog can stay open for hours, and its confirmation covers only the situation that it shows. Null if that still holds. */
+async function whyOutdated(shown) {
+  const present = await read('cluster').then(factsOf, () => null);
+  if (!present) return { status: 0, text: 'The node did not respond, so nothing was done. Try again.' };
+  const changes = [...present.filter(fact => !shown.includes(fact)).map(fact => `Now ${fact}.`), ...present.length < shown.length ? ['A member has left.'] : []];
+  return changes.length ? { status: 0, text: `The cluster has changed since this dialog was opened, so nothing was done. ${changes.join(' ')} Close the dialog, and open it again.` } : null;
+}
+
 /** The end of a dialog: the action is possible once the name is typed, and asked for once, with the reason. */
 function confirmation(name, label, run) {
+  const shown = factsOf(seen.cluster);
   const answer = el('p.answer', { role: 'status' }), button = el('button.act', { type: 'button', disabled: true }, label), reason = reasonField();
   const typed = el('input', { autocomplete: 'off', spellcheck: 'false', 'aria-label': `Type ${name} to confirm`, input: () => { button.disabled = typed.value !== name; } });
   const act = async () => {
@@ -24,7 +37,7 @@ function confirmation(name, label, run) {
     answer.className = 'answer';
     answer.textContent = 'Waiting for the response …';
     try {
-      const { status, text } = await run(reason.value.trim());
+      const { status, text } = await whyOutdated(shown) ?? await run(reason.value.trim());
       const isDone = status >= 200 && status < 300;
       answer.classList.add(isDone ? 'good' : 'bad');
       answer.textContent = isDone || !status ? text : `${text} [${status}]`;
@@ -75,7 +88,7 @@ function workOf(name) {
     if (mismatch) list.append(el('li.note', null, `Before you promote ${other.name}: ${mismatch.message}.`));
   }
   const one = seen.cluster.members.find(other => other.name === name);
-  read('patroni', { base: baseOf(one), patience: 5000 }).then(({ raft }) => {
+  readOf(one, 'patroni').then(({ raft }) => {
     const open = raft.transactions ?? {}, sync = raft.sync ?? {};
     list.append(...nodesOf([
       raft.archive_waiting && `${raft.archive_waiting} WAL files are waiting for archive_command. The remaining files are archived before ${name} follows the new primary.`,
@@ -91,7 +104,7 @@ function workOf(name) {
 /** Consumers of the primary's slots that could not go on with one of those who could take over. Every node knows its own slots. */
 async function lostFeeds(primary) {
   const fit = seen.cluster.members.filter(one => seen.explain.takeover.some(other => other.fit && other.name === one.name));
-  const slotsOf = one => read('slots', { base: baseOf(one), patience: 5000 }).then(({ slots }) => slots, () => null);
+  const slotsOf = one => readOf(one, 'slots').then(({ slots }) => slots, () => null);
   const [feeds, ...copies] = await Promise.all([primary, ...fit].map(slotsOf));
   if (!feeds) return [`Cannot read the replication slots of ${primary.name}, so logical replication was not checked.`];
   return fit.flatMap(({ name }, i) => copies[i] ? [
@@ -148,8 +161,15 @@ function member(name) {
     ['restart pending', one.pending_restart_reason && Object.entries(one.pending_restart_reason).map(([setting, change]) => `${setting}: ${change.old_value} → ${change.new_value}`).join(', ')],
     ['restart scheduled', one.scheduled_restart?.schedule], ['operator action', ordersOf(one).join('; ')], ['job', one.raft?.job], ...problemsOf(one).map(problem => ['problem', problemText(problem)])];
   openDialog(name, el('table.facts', null, el('tbody', null, facts.filter(([, value]) => value).map(([title, value]) => el('tr', null, el('th', null, title), el('td', null, value))))),
-    mayChange() && one.state !== 'absent' && el('p.choices', null, el('button', { type: 'button', click: () => restart(one) }, 'Restart PostgreSQL …'),
-      !isLeader(one) && el('button', { type: 'button', click: () => reinitialize(one) }, 'Re-clone …')));
+    mayChange() && one.state !== 'absent' && el('p.choices', null, el('button', { type: 'button', click: () => withMember(name, restart) }, 'Restart PostgreSQL …'),
+      !isLeader(one) && el('button', { type: 'button', click: () => withMember(name, reinitialize) }, 'Re-clone …')));
+}
+
+/** Opens the next dialog for the member as it is now, which may differ from the dialog that is open. */
+function withMember(name, open) {
+  const one = seen.cluster.members.find(other => other.name === name);
+  if (one) open(one);
+  else dialog.close();
 }
 
 const ownUrl = one => apiOf(one).replace(/patroni$/, '');
@@ -157,12 +177,25 @@ const ownUrl = one => apiOf(one).replace(/patroni$/, '');
 /** Where a member is asked itself: this page's own node under the address at which it answers. */
 const baseOf = one => seen.self === one.name ? at : ownUrl(one);
 
+/** A document of a member. Throws if its address leads to another member. */
+async function readOf(one, path) {
+  const found = await read(path, { base: baseOf(one), patience: 5000 });
+  if ((found.patroni ?? found).name !== one.name) throw new Error(`${path}: the response is not from ${one.name}`);
+  return found;
+}
+
 async function askMember(one, path, reason) {
-  const base = baseOf(one);
+  const base = baseOf(one), names = { cluster: seen.cluster.scope, member: one.name };
   // Nothing has happened when this fails, which nobody could say of the request itself.
-  const isReached = await read('patroni', { base, patience: 5000 }).then(() => true, () => false);
-  return isReached ? ask(path, { method: 'POST', body: {}, reason, base, patience: 600000 })
-    : { status: 0, text: `The browser cannot reach ${one.name}. Open its own console: ${ownUrl(one)}ui/` };
+  const there = await read('patroni', { base, patience: 5000 }).then(found => found.patroni, () => null);
+  if (!there) return { status: 0, text: `The browser cannot reach ${one.name}. Open its own console: ${ownUrl(one)}ui/` };
+  if (there.name !== names.member || there.scope !== names.cluster) {
+    return { status: 0, text: `The address of ${one.name}, ${base}, leads to ${there.name} of cluster ${there.scope}, so nothing was done. `
+      + `Correct restapi.connect_address on ${one.name}, and reload its agent with SIGHUP.` };
+  }
+  // During a rolling upgrade, the other agent may not allow a browser to send the names.
+  const addressee = await ask('liveness', { base, addressee: names, patience: 5000 }).then(() => names, () => null);
+  return ask(path, { method: 'POST', body: {}, reason, addressee, base, patience: 600000 });
 }
 
 function restart(one) {

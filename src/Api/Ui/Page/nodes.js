@@ -9,11 +9,15 @@ let witnesses = [];
 let account = { is: 'unknown', header: null, why: '' };
 
 /** Asks a node; throws only when it does not answer. */
-async function ask(path, { method = 'GET', body, version, reason, base = at, patience = 3000, header = account.header } = {}) {
+async function ask(path, { method = 'GET', body, version, reason, addressee, base = at, patience = 3000, header = account.header } = {}) {
   const headers = {};
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   if (version) headers['If-Match'] = version;
   if (reason) headers['Raft-Reason'] = encodeURIComponent(reason);
+  if (addressee) {
+    headers['Raft-Cluster'] = encodeURIComponent(addressee.cluster);
+    headers['Raft-Member'] = encodeURIComponent(addressee.member);
+  }
   if (header && method !== 'GET') headers.Authorization = header;
   const answer = await fetch(base + path, {
     method, headers, body: body === undefined ? undefined : JSON.stringify(body), cache: 'no-store', redirect: 'error', signal: AbortSignal.timeout(patience),
