@@ -3,13 +3,13 @@ using System.Text;
 namespace Patroni.Raft.Postgres;
 
 /// <summary>Splits a configured command line into words as a POSIX shell would, without expanding anything and without a shell.</summary>
-internal static class ShellWords
+public static class ShellWords
 {
     /// <summary>Makes one word of a text, for a shell and for <see cref="Split"/>.</summary>
     internal static string Quote(string word) => $"'{word.Replace("'", @"'\''")}'";
 
     /// <summary>The words; null when a quote is not closed or there is no word.</summary>
-    internal static List<string>? Split(string text)
+    public static List<string>? Split(string text)
     {
         List<string> words = [];
         StringBuilder word = new();
@@ -57,7 +57,7 @@ internal static class ShellWords
     /// The executable's path, looked up through PATH when it has no slash (posix_spawn does not). Others begin in this process's directory, as in Patroni,
     /// wherever the command runs.
     /// </summary>
-    internal static string Resolve(string file)
+    public static string Resolve(string file)
     {
         if (file.Contains('/')) return Path.GetFullPath(file);
         foreach (string directory in (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':', StringSplitOptions.RemoveEmptyEntries))

@@ -217,7 +217,8 @@ public sealed record EffectivePostgres
     {
         var baseBackup = new ReplicaMethod { Name = "basebackup", Options = PostgresSectionReader.Options(merged["basebackup"]) };
         // A method without a section is a command by its own name.
-        var methods = names.Select(n => n == "basebackup" ? baseBackup : PostgresSectionReader.Replica(n, merged.Section(n))).ToImmutableArray();
+        var methods = names.Select(n => n == "basebackup" ? baseBackup : PostgresSectionReader.Replica(n, merged.Section(n)))
+            .Select(method => DebianScripts.IsScript(method.Command ?? method.Name) ? baseBackup : method).Distinct().ToImmutableArray();
         return methods.IsEmpty ? [baseBackup] : methods;
     }
 

@@ -24,7 +24,7 @@ internal static class NodeConfigurationReader
             Raft = Raft(d.Section("raft"), baseDirectory),
             Tags = TagSettings.From(d.Section("tags")),
             Watchdog = Watchdog(d.Section("watchdog")),
-            Bootstrap = PostgresSectionReader.Bootstrap(d.Section("bootstrap")),
+            Bootstrap = PostgresSectionReader.Bootstrap(DebianScripts.Without(d).Section("bootstrap")),
             Postgresql = witness ? null : PostgresSectionReader.Local(d.Section("postgresql"), baseDirectory),
             OnEvent = OnEvent(d.Section("on_event")),
             OpenTelemetry = OpenTelemetry(d.Section("opentelemetry")),

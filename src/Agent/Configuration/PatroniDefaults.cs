@@ -42,6 +42,7 @@ internal static class PatroniDefaults
                 $"names '{named.Text}', but there is no section bootstrap.{named.Text} with a command", default, named.Line, named.Source), "initdb is used"));
             document = Set(document, "bootstrap", document.Section("bootstrap").Without("method"));
         }
+        foreach (ConfigurationProblem warning in DebianScripts.Warnings(document)) warnings.Add(warning);
         return WithConnectAddress(document, "postgresql", warnings);
     }
 

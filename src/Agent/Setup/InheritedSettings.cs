@@ -25,7 +25,7 @@ public static class InheritedSettings
         IEnumerable<string> secretFiles = LocalConfigurationSchema.Root.Walk()
             .Where(static key => key.Setting.Type == SettingType.Secret).Select(static key => key.Path + SecretFileKeys.Suffix);
         string[] omitted = [.. OfOneNode, .. secretFiles, $"opentelemetry.{SecretFileKeys.HeaderFiles}", .. forWitness ? OfDataNodes : []];
-        return omitted.Aggregate(member.Document, static (document, path) => Without(document, path.Split('.')));
+        return omitted.Aggregate(DebianScripts.Without(member.Document), static (document, path) => Without(document, path.Split('.')));
     }
 
     private static SettingMap Without(SettingMap map, ReadOnlySpan<string> path) => path.Length == 1 ? map.Without(path[0])

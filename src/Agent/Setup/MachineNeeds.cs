@@ -30,6 +30,9 @@ public sealed record MachineNeeds(IReadOnlyDictionary<string, string> Programs, 
         Add(OnEvent, Executable.ProgramOf(node.OnEvent?.Command));
         if (node.Postgresql is not { ListenHosts: var hosts }) return new(programs);
         settings ??= AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
+        // The managed repository's method is not one of the operator's, although it can have the same name.
+        if (settings.Repository?.ReplicaMethod is { } managed && settings.CreateReplicaMethods.Contains(managed))
+            Add("backup.repository", Executable.ProgramOf(managed.Command));
         foreach ((string key, string? command) in UserCommands.Of(settings).Append(("postgresql.pre_promote", settings.PrePromote)))
             Add(key, Executable.ProgramOf(command));
         var parameters = settings.Parameters.Concat(settings.AsPrimary.Parameters).Concat(settings.AsReplica.Parameters).Concat(settings.RecoveryConf);

@@ -9,6 +9,7 @@ internal static class InheritedSettings
     private static readonly string[] Never =
     [
         "backup", "pause", "cluster_stopped", "standby_cluster", "postgresql.recovery_conf", "postgresql.create_replica_methods",
+        "postgresql.create_replica_method",
         "postgresql.parameters.archive_mode", "postgresql.parameters.archive_command", "postgresql.parameters.archive_library",
         "postgresql.parameters.restore_command",
     ];

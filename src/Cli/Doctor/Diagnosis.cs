@@ -39,6 +39,8 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
                 [
                     .. ClusterChecklist.Run(view, members, settings, conditions, inspection),
                     .. ClusterChecklist.OfDataLoss(settings, leader, conditions), placement, .. ClusterChecklist.OfSites(explained, conditions),
+                    .. Agent.Configuration.DebianScripts.OfDynamic(state.Config ?? SettingMap.Empty)
+                        .Select(static notice => new Finding("configuration", Warning, notice)),
                     .. conditions.Others(), .. inspection.Findings, .. await differences, .. await backups,
                 ],
                 members);

@@ -34,7 +34,11 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
     public static MigrationReport OfFile(
         SettingMap old, SettingMap written, IReadOnlyList<ConfigurationProblem> problems, IReadOnlyList<string> notices, bool isBefore4 = false)
     {
-        notices = [.. notices, .. isBefore4 ? OfCallbacks(written) : []];
+        notices =
+        [
+            .. notices, .. isBefore4 ? OfCallbacks(written) : [],
+            .. DebianScripts.PathsIn(old).Select(static path => $"{string.Join('.', path)} is not carried over: it {DebianScripts.Cause}"),
+        ];
         string[] unaffected = [.. Leaves(written).Where(path => !IsIn(path, "raft") && !IsNamed(path, problems, notices))];
         IEnumerable<string> stores = StoreExchange.StoresOf(old).SelectMany(store => Leaves(old.Section(store), store));
         return new([.. problems.Select(static problem => problem.ToString())], notices,
@@ -54,6 +58,7 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
         List<string> notices = [.. (read?.Notices ?? [])
             .Where(notice => !problems.Any(problem => notice.StartsWith(problem.Path + " ", StringComparison.Ordinal)))];
         notices.AddRange(ignored.Select(static warning => $"{warning.Path} {warning.Message}"));
+        notices.AddRange(DebianScripts.OfDynamic(dynamic));
         if (SettingReader.Boolean(dynamic["pause"]) == true) notices.Add("pause is not migrated: the new cluster starts unpaused");
         notices.AddRange(OtherDefaults.Where(other => dynamic[other.Key] is null)
             .Select(

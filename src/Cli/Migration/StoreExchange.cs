@@ -6,8 +6,9 @@ using Patroni.Raft.StateMachine.Configuration;
 namespace Patroni.Raft.Cli.Migration;
 
 /// <summary>
-/// A node's file of Patroni's with a section <c>raft</c> in the place of its store. Everything else stays as people wrote it, comments and order included;
-/// where that cannot be (JSON, several files, aliases into the section that goes) the same settings are written anew. Pure.
+/// A node's file of Patroni's with a section <c>raft</c> in the place of its store, and without <see cref="DebianScripts"/>.
+/// Everything else stays as people wrote it, comments and order included. Where that cannot be (JSON, several files, aliases
+/// into the section that goes) the same settings are written anew. Pure.
 /// </summary>
 public static class StoreExchange
 {
@@ -51,8 +52,8 @@ public static class StoreExchange
     /// <param name="section">The new section.</param>
     public static string Exchange(string? text, SettingMap old, SettingMap section)
     {
-        SettingMap wanted = Exchanged(old, section);
-        return text is not null && Edit(text, old, section) is { } edited && Says(edited, wanted)
+        SettingMap wanted = Exchanged(DebianScripts.Without(old), section);
+        return text is not null && Edit(text, old, section) is { } exchanged && WithoutDebianScripts(exchanged) is var edited && Says(edited, wanted)
             ? edited
             : string.Concat(wanted.Entries.Select(static entry => YamlText.Block(new SettingMap([entry]))));
     }
@@ -88,6 +89,28 @@ public static class StoreExchange
         if (at == 0) return $"{text.TrimEnd()}\n\n{string.Join('\n', block)}\n";
         result.AddRange(lines[at..]);
         return string.Join('\n', result);
+    }
+
+    /// <summary>Deletes each setting with the lines of its value, and with the comment directly above it.</summary>
+    private static string WithoutDebianScripts(string text)
+    {
+        if (ConfigurationFiles.Parse(text, "", new List<ConfigurationProblem>()) is not { } read) return text;
+        string[] lines = text.Split('\n');
+        static int Indent(string line) => line.Length - line.TrimStart().Length;
+        HashSet<int> deleted = [];
+        foreach (string[] path in DebianScripts.PathsIn(read))
+        {
+            int key = read.Section(string.Join('.', path[..^1])).Entries.First(entry => entry.Key == path[^1]).KeyLine - 1;
+            if (key < 0) return text;
+            int depth = Indent(lines[key]);
+            deleted.Add(key);
+            for (int at = key - 1; at >= 0 && Indent(lines[at]) == depth && lines[at][depth..].StartsWith('#'); at--) deleted.Add(at);
+            for (int at = key + 1; at < lines.Length && IsOfValue(lines[at]); at++) deleted.Add(at);
+
+            bool IsOfValue(string line) => Indent(line) > depth || (Indent(line) == depth && line[depth..].StartsWith('-'));
+        }
+
+        return string.Join('\n', lines.Where((_, at) => !deleted.Contains(at)));
     }
 
     /// <summary>The line behind a section: comments and empty lines before the next one belong to that.</summary>

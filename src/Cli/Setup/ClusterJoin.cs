@@ -93,7 +93,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         cluster.WarnOfLeftBehind(replaced);
         RequireOwnDirectories(plan, cluster);
         ExistingServer? inTheWay = plan.Postgres is { Port: var port } ? machine.AllowStop(await machine.FindExistingAsync(port, cancellation), port, "") : null;
-        MachineNeeds? inherited = request.IsWitness ? cluster.Needs?.ForWitness() : cluster.Needs;
+        MachineNeeds? inherited = request.IsWitness ? cluster.Needs?.ForWitness() : InheritedCommands.WithoutDebianScripts(cluster.Needs);
         if (VirtualAddress.Parse(inherited?.VipAddress ?? "") is { } vip)
             inherited = inherited! with { VipInterface = AddressChoice.InterfaceFor(vip, inherited.VipInterface) ?? inherited.VipInterface };
         await new JoinChecks(inspector, plan.Addresses, members, inherited is null ? [] : checks.Run(inherited))
@@ -101,6 +101,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
 
         draft.Save(claim);
         SettingMap shared = await inspector.RedeemAsync(MemberChecks.Api(model), plan.Name, request.IsWitness, cancellation);
+        shared = new InheritedCommands(inherited, inTheWay).Filter(shared, terminal);
         if (inherited?.VipInterface is { } device && shared["vip"] is SettingMap section)
             shared = shared.With("vip", section.With("interface", new SettingScalar(device, SettingScalarKind.Text)));
         IEnumerable<string> sponsors = members.Select(static member => MemberChecks.Api(member).GetLeftPart(UriPartial.Authority));

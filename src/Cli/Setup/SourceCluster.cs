@@ -18,7 +18,7 @@ internal sealed class SourceCluster(JoinToken token, IReadOnlyList<Uri> addresse
     /// <summary>Settings that name the sites, the archive or the state of the source cluster.</summary>
     private const string OfSourceAlone = """
         {"backup": null, "pause": null, "cluster_stopped": null, "standby_cluster": null, "preferred_site": null,
-         "postgresql": {"recovery_conf": null, "create_replica_methods": null,
+         "postgresql": {"recovery_conf": null, "create_replica_methods": null, "create_replica_method": null,
            "parameters": {"archive_command": "/bin/true", "archive_library": null, "restore_command": null}}}
         """;
 
