@@ -42,14 +42,21 @@ public sealed class PrimaryWal(string dataDir, TimelineId timeline, int segmentB
         List<Lsn> losses = [];
         for (ulong start = Math.Min(redo, sample) / size * size; start < flushed; start += size)
         {
-            if (!reader.HasPage(start))
+            if (FileOf(reader, start) is null)
             {
-                if (start + size > redo || reader.PathOf(start) is not null) losses.Add(new(start));
+                if (start + size > redo) losses.Add(new(start));
             }
-            else if (sample / size == start / size && sample < flushed
-                && !reader.Reaches(new(sample), new(Math.Min(sample + SampleBytes, Math.Min(start + size, flushed)))))
+            else if (!reader.HasPage(start))
             {
-                losses.Add(Lsn.Max(new(sample), reader.Reached));
+                losses.Add(new(start));
+            }
+            else if (sample / size == start / size && sample < flushed)
+            {
+                Lsn end = new(Math.Min(sample + SampleBytes, Math.Min(start + size, flushed)));
+                // During a switch, the flush position passes the empty pages after the switch record. Only a reading
+                // from before the segment tells those pages from a gap.
+                if (!reader.Reaches(new(sample), end) && !reader.Reaches(new(reader.HasPage(start - 1) ? start - 1 : start), end))
+                    losses.Add(Lsn.Max(new(start), reader.Reached));
             }
         }
         return [.. losses];
@@ -62,7 +69,7 @@ public sealed class PrimaryWal(string dataDir, TimelineId timeline, int segmentB
     public void SetAside(Lsn position)
     {
         using WalReader reader = Open(default);
-        if (reader.PathOf(position.Value) is { Path: var path })
+        if (FileOf(reader, position.Value) is { } path)
             DurableFile.Move(path, Path.Combine(directory, DamagedPrefix + Path.GetFileName(path)));
     }
 
@@ -76,6 +83,13 @@ public sealed class PrimaryWal(string dataDir, TimelineId timeline, int segmentB
         if (history is not null && !File.Exists(HistoryFile))
             DurableFile.Write(HistoryFile, history, DataFileMode.Of(dataDir));
     }
+
+    /// <summary>The parent timeline's copy of the segment with the fork is no substitute for this timeline's.</summary>
+    private string? FileOf(WalReader reader, ulong position) =>
+        reader.PathOf(position) is { } file
+        && (file.Timeline == timeline || reader.History?.EndOf(file.Timeline)?.Value / (ulong)segmentBytes > position / (ulong)segmentBytes)
+            ? file.Path
+            : null;
 
     private WalReader Open(CancellationToken cancellation)
     {

@@ -2,6 +2,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -136,6 +137,36 @@ public sealed class WalFilesTests
                 from = new(wal.Timeline, wal.End);
             }
         }
+    }
+
+    [Fact]
+    public async Task Flush_position_after_a_switch_record_is_no_loss()
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("a");
+        var wal = new PrimaryWal(server.Settings.DataDir, new(1), (await server.ControlAsync()).WalSegmentSizeBytes);
+        Lsn last = await WriteAsync(server, 100);
+        await server.SqlAsync("SELECT pg_switch_wal()");
+        Lsn next = await WriteAsync(server, 100);
+        InstanceStatus status = await server.UntilAsync(seen => seen.FlushLsn >= next);
+        Assert.Empty(wal.FindLosses(status, new Lsn((last.Value / 8192 * 8192) + (3 * 8192)), default));
+
+        Truncate(server, await server.ControlAsync(), last);
+        Assert.Equal(last, Assert.Single(wal.FindLosses(status, last, default)));
+    }
+
+    [Fact]
+    public async Task Segment_of_the_parent_timeline_does_not_stand_in_for_a_deleted_one()
+    {
+        await using TestInstance former = await TestInstance.PrimaryAsync("a");
+        await using TestInstance server = await TestInstance.StandbyOfAsync(former, "b");
+        await server.PromoteAsync();
+        InstanceStatus status = await server.UntilAsync(static seen => !seen.InRecovery);
+        var wal = new PrimaryWal(server.Settings.DataDir, status.Timeline, (await server.ControlAsync()).WalSegmentSizeBytes);
+        Assert.Empty(wal.FindLosses(status, null, default));
+
+        File.Delete(Path.Combine(server.Settings.DataDir, "pg_wal", wal.NameOf(status.FlushLsn)));
+        wal.SetAside(Assert.Single(wal.FindLosses(status, status.FlushLsn, default)));
+        Assert.Null(wal.FirstSetAside());
     }
 
     [Fact]
