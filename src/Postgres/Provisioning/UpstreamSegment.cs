@@ -15,6 +15,7 @@ public static class UpstreamSegment
     private static readonly TimeSpan SilenceLimit = TimeSpan.FromSeconds(10);
 
     /// <summary>Streams that segment without a slot, and compares it with the standby's file up to that end.</summary>
+    /// <remarks>No answer is no evidence, so any other error of the upstream is thrown.</remarks>
     public static async Task<UpstreamCopy> CompareAsync(
         PostgresSettings settings, WalPosition end, int segmentBytes, CancellationToken cancellation)
     {
@@ -47,9 +48,9 @@ public static class UpstreamSegment
         {
             return UpstreamCopy.Lost;
         }
-        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            // No answer is no evidence, and the caller asks again.
+            throw new TimeoutException($"{upstream.Address} sent nothing for {SilenceLimit.TotalSeconds} s");
         }
         return UpstreamCopy.Unknown;
     }

@@ -1,5 +1,7 @@
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Actions;
@@ -13,4 +15,9 @@ internal static class CommonDecisions
     internal static Decision AtRest(NodeName self, NodeName leader) => self == leader
         ? Decision.Wait(NodeRule.LeaderSteady, $"no action. I am ({self}), the leader with the lock")
         : Decision.Wait(NodeRule.FollowSteady, $"no action. I am ({self}), a secondary, and following a leader ({leader})");
+
+    /// <summary>Whether this standby is needed for commits, because strict mode has no other standby.</summary>
+    internal static bool BlocksCommits(NodeView view) => view.State.Settings.SynchronousModeStrict
+        && !view.State.Sync.Standbys.Any(standby => standby.Node != view.Self
+            && view.State.Members.GetValueOrDefault(standby.Node) is { Presence: MemberPresence.Alive, Report.ReplicationState: "streaming" });
 }

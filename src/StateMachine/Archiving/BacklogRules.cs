@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
@@ -106,7 +107,7 @@ public static class BacklogRules
     {
         { BlocksAction: false, AwaitsCall: false } => false,
         _ when view.Observed.Agent.ShutdownRequested || view.State.Vacancy is not null => true,
-        var archive => archive.AwaitsCall && RestoreCommandRules.BlocksCommits(view),
+        var archive => archive.AwaitsCall && CommonDecisions.BlocksCommits(view),
     };
 
     /// <summary>Whether an exiting agent waits for its backlog. No member may be left that could archive the last segment.</summary>

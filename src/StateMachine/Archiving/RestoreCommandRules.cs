@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -30,6 +31,8 @@ public static class RestoreCommandRules
         ClusterState state = view.State;
         bool isSuspended = view.Server.Recovery.WithoutArchiveSinceMs is not null;
         if (view.Server is PrimaryServer || (!isSuspended && !MaySuspend(view.Observed))) return false;
+        // PostgreSQL replaces its own segment with the restored file before it reads that file.
+        if (view.Memory.Replication.DistrustsArchive) return true;
         if (state.Leadership is not Led led)
         {
             // The former primary may still archive WAL that the winner does not have.
@@ -65,7 +68,7 @@ public static class RestoreCommandRules
         {
             // The limit doubles, so that a standby which depends on a slow archive still makes progress.
             return CanStream(view) && !view.State.Settings.Pause
-                && recovery.RestoreSilentMs >= (BlocksCommits(view) ? OutageMs : SilentMs) << Math.Min(recovery.StartsWithoutArchive, MostDoublings);
+                && recovery.RestoreSilentMs >= (CommonDecisions.BlocksCommits(view) ? OutageMs : SilentMs) << Math.Min(recovery.StartsWithoutArchive, MostDoublings);
         }
         return ArchivedWalRules.Need(view) switch
         {
@@ -80,6 +83,7 @@ public static class RestoreCommandRules
     internal static ArchiveUse AtStart(NodeView view, NodeName? upstream)
     {
         if (!CanReload(view.Observed) || !view.Traits.RestoresFromArchive || view.Data is not PresentData data) return ArchiveUse.Always;
+        if (view.Memory.Replication.DistrustsArchive && !data.NeverConsistent) return ArchiveUse.Never;
         if (view.State.Leadership is not Led)
             return ArchivedWalRules.Need(view) != ArchiveNeed.None ? ArchiveUse.Always : IsFatal(view) ? ArchiveUse.Never : ArchiveUse.IfFast;
         // A restored backup needs the archive to become consistent.
@@ -135,11 +139,6 @@ public static class RestoreCommandRules
     internal static bool Hangs(ServerView server) => server.Recovery.RestoreSilentMs >= SilentMs;
 
     internal static bool CanReload(NodeObservation world) => world.Postgres.MajorVersion >= ReloadingMajor;
-
-    /// <summary>Whether this standby is needed for commits, because strict mode has no other standby.</summary>
-    internal static bool BlocksCommits(NodeView view) => view.State.Settings.SynchronousModeStrict
-        && !view.State.Sync.Standbys.Any(standby => standby.Node != view.Self
-            && view.State.Members.GetValueOrDefault(standby.Node) is { Presence: MemberPresence.Alive, Report.ReplicationState: "streaming" });
 
     /// <summary>
     /// Whether the archive may have WAL of this timeline that the leader lacks. PostgreSQL falls back to the segments of an

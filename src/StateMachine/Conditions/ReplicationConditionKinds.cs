@@ -67,7 +67,7 @@ internal static class ReplicationConditionKinds
             "Wait. No action is needed."),
         new("rejoin.turn", Severity.Info, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "The re-clone or rewind is queued, because members give up their data one at a time.",
-            "Wait. No action is needed."),
+            "Wait. If the member that has the turn is stuck, resolve its problem or stop its agent."),
         new("rejoin.wait-checkpoint", Severity.Info, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "`pg_rewind` needs the first checkpoint of the new primary.",
             "Wait. No action is needed."),

@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
@@ -15,11 +16,18 @@ namespace Patroni.Raft.StateMachine.DataSafety;
 /// </summary>
 internal static class CopyRules
 {
+    /// <summary>The problems of a member whose repair makes no progress.</summary>
+    private static readonly NodeRule[] Failures =
+    [
+        NodeRule.RejoinRewindFailed, NodeRule.RejoinNoSource, NodeRule.RejoinDiverged, NodeRule.FollowCloneFailed,
+        NodeRule.FollowStartFailed, NodeRule.FollowStartOverdue,
+    ];
+
     /// <summary>Why the leader's WAL must not replace a standby's; null if nothing is known against it.</summary>
     public static string? WhyLeaderIsUnsound(ClusterState state) =>
         state.Leadership is not Led { Lease.Holder: var leader } ? null
         : HasGoneBack(state, leader) ? $"the data of {leader} went back in time"
-        : Reports(state, leader, ProblemCodes.WalLost) ? $"{leader} has lost WAL files"
+        : state.Members.GetValueOrDefault(leader)?.Report.Problems.Has(ProblemCodes.WalLost) == true ? $"{leader} has lost WAL files"
         : null;
 
     /// <summary>Whether a member has less WAL than it had, or other WAL at the same positions.</summary>
@@ -99,16 +107,13 @@ internal static class CopyRules
         ClusterState state = view.State;
         if (treatment == DataTreatment.Remove) return true;
         Member[] others = [.. state.Members.Values.Where(member => member.Name != view.Self && member.Name != state.Leader)];
-        return state.FeatureLevel >= FeatureLevels.DataSafetyLevel && others.Length > 0
-            && !others.Any(member => WalSources.ServesWal(member) || (member.Reclones is not null && KeepsData(state, member)));
+        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || others.Length == 0 || others.Any(WalSources.ServesWal)) return false;
+        if (state.Recloning is not { } holder || holder.Name == view.Self) return true;
+        // A repair that has failed before it changed the data leaves that copy.
+        bool hasFailed = holder.Fence is not null || Failures.Any(rule => holder.Report.Problems.Has(rule.Id));
+        if (hasFailed && holder.Report.Incarnation == holder.Reclones) return false;
+        // Clients do not wait for a member that makes no progress, or for a clone where a rewind ends the outage.
+        return !CommonDecisions.BlocksCommits(view)
+            || !(hasFailed || (treatment == DataTreatment.Rewind && holder.Report.State == PostgresState.CreatingReplica));
     }
-
-    /// <summary>Whether the repair of the member with the turn has failed before it changed the data.</summary>
-    private static bool KeepsData(ClusterState state, Member member) =>
-        member.Report.Incarnation == member.Reclones
-        && new[] { NodeRule.RejoinRewindFailed, NodeRule.RejoinNoSource, NodeRule.RejoinDiverged }
-            .Any(rule => Reports(state, member.Name, rule.Id));
-
-    private static bool Reports(ClusterState state, NodeName node, string code) =>
-        state.Members.GetValueOrDefault(node)?.Report.Problems.Items.Any(problem => problem.Code == code) == true;
 }

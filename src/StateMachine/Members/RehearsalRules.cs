@@ -43,7 +43,7 @@ public static class RehearsalRules
         && (state.Leader == self || MemberTags.Of(own.Report).FailoverPriority > 0);
 
     /// <summary>Whether a member reports that no new login to its PostgreSQL works.</summary>
-    public static bool LoginsFail(MemberReport report) => Has(report, ProblemCodes.LoginsFail);
+    public static bool LoginsFail(MemberReport report) => report.Problems.Has(ProblemCodes.LoginsFail);
 
     /// <summary>The value of <see cref="MemberTags.RejectedBy"/>.</summary>
     public static IEnumerable<NodeName> RejectedBy(ClusterState state, ImmutableArray<RehearsalFailure> failures) =>
@@ -79,12 +79,4 @@ public static class RehearsalRules
     private static bool IsRunning(Member member) => member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
 
     private static bool FollowsPrimary(Member member) => MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null };
-
-    /// <summary>Health checks call this, and must not allocate.</summary>
-    private static bool Has(MemberReport report, string code)
-    {
-        foreach (MemberProblem problem in report.Problems.Items)
-            if (problem.Code == code) return true;
-        return false;
-    }
 }

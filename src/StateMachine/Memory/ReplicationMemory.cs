@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Memory;
@@ -42,6 +43,12 @@ public sealed record ReplicationMemory
     /// <summary>Where the WAL files ended too early when the standby was last restarted; otherwise null.</summary>
     public Lsn? GapAtRestart { get; init; }
 
+    /// <summary>
+    /// Whether the primary may have archived a damaged copy of the segment that this standby was streaming. That lasts
+    /// from the primary's report until a sound primary runs, and for as long as the standby is stuck in that segment.
+    /// </summary>
+    public bool DistrustsArchive { get; init; }
+
     internal ReplicationMemory Before(NodeAction action) => action switch
     {
         StartStandbyAction start => this with { Upstream = new(start.Upstream, true) },
@@ -73,6 +80,7 @@ public sealed record ReplicationMemory
                 && world.State.Lease is { ElectedWal: not null } won
                 ? (won.Epoch, wal.End)
                 : Checked,
+            DistrustsArchive = DistrustsArchiveAfter(world, server),
             LookedMs = lookedMs,
             StreamedMs = server is StandbyServer { IsStreaming: true } ? lookedMs : StreamedMs,
             WalArrived = server is StandbyServer { IsStreaming: true } streaming && streaming.EndOfWal > WalArrived.Lsn
@@ -85,6 +93,14 @@ public sealed record ReplicationMemory
             Source = Source.Observe(world, server),
             Stream = StreamTracker.Observe(Stream, world, server),
         };
+    }
+
+    private bool DistrustsArchiveAfter(NodeObservation world, ServerView server)
+    {
+        MemberReport? leader = world.State.Leadership is Led led ? world.State.Members.GetValueOrDefault(led.Lease.Holder)?.Report : null;
+        if (leader?.Problems.Has(ProblemCodes.WalLost) == true) return DistrustsArchive || Continuity.HasStreamed;
+        bool isStuck = server is StandbyServer { IsStreaming: false } standby && standby.EndOfWal > standby.ReplayLsn;
+        return DistrustsArchive && (isStuck || leader is not { State: PostgresState.Running, Role: PostgresRole.Primary });
     }
 
     private (Incarnation, WalPosition)? LongestAfter(NodeObservation world, ServerView server, WalReading? reading)

@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Actions;
-using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
@@ -30,7 +29,7 @@ internal static class StuckReceiverRules
         if (standby.RecoveryTarget.Length > 0)
         {
             return view.State.Sync.Leader is not null && !MemberTags.Of(view.Report).NoSync
-                && RestoreCommandRules.BlocksCommits(view) && standby.Timeline < view.State.LatestPromotion?.Timeline
+                && CommonDecisions.BlocksCommits(view) && standby.Timeline < view.State.LatestPromotion?.Timeline
                 ? RecoveryTargetRules.Restart(view, NodeRule.FollowRecoveryTarget, "commits wait for this standby")
                 : null;
         }
@@ -46,7 +45,8 @@ internal static class StuckReceiverRules
         {
             DataVerdict.AwaitsSource source => Decision.Do(NodeRule.FollowReadWal, $"{gap}; {source.Why}", new ReadWal()),
             DataVerdict.Kept kept => Decision.Wait(NodeRule.FollowWalRemoved,
-                $"{gap}; {kept.Why}, so this member keeps its copy; {RepairDecisions.HowToReclone(view)}"),
+                $"{gap}; {kept.Why}, so PostgreSQL is not restarted. If recovery stays stuck at an invalid record for a "
+                + $"minute, the agent sets the data aside and re-clones this member; {RepairDecisions.HowToReclone(view)}"),
             _ => RestartDecisions.Restart(view, NodeRule.FollowWalGap, $"{gap}; restarting PostgreSQL to stream that WAL again", null),
         };
     }

@@ -33,7 +33,7 @@ public static class LimitRules
             CopySlotsAction copy => RestoreCommandRules.AtStart(view, copy.Upstream),
             _ => ArchiveUse.Always,
         };
-        bool hasTime = view.State.Leadership is Led && !RestoreCommandRules.BlocksCommits(view);
+        bool hasTime = view.State.Leadership is Led && !CommonDecisions.BlocksCommits(view);
         return new()
         {
             BeforeStop = new(Follows(view) ? null : hookMs),

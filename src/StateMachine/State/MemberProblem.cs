@@ -30,6 +30,14 @@ public readonly struct ProblemList(ImmutableArray<MemberProblem> items) : IEquat
     /// <summary>The message of the most important problem; empty when there is none.</summary>
     public string FirstMessage => IsEmpty ? "" : items[0].Message;
 
+    /// <summary>Whether a problem has this code. Health checks call this, and must not allocate.</summary>
+    public bool Has(string code)
+    {
+        foreach (MemberProblem problem in Items)
+            if (problem.Code == code) return true;
+        return false;
+    }
+
     /// <summary>Makes a list. Entries without a message are left out, and so are those that repeat an earlier code or message.</summary>
     public static ProblemList Of(params ReadOnlySpan<MemberProblem?> found)
     {

@@ -55,17 +55,23 @@ public sealed class LostWalTests
     [Fact]
     public Task Standby_takes_over_from_a_primary_that_dies_without_its_wal() => TestCluster.RunAsync(ClusterOptions.Calm, async cluster =>
     {
+        string archive = await StartArchivingAsync(cluster);
         await cluster.StartQuorumModeAsync(strict: false);
         TestNode primary = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
         long rows = await FillAsync(primary);
         await cluster.CaughtUpAsync();
         await cluster.ShortenLeaseAsync();
         await cluster.PauseAsync(true);
-        await DeleteWalAsync(primary);
+        File.Delete(await CurrentSegmentAsync(primary));
         await InsertAsync(primary);
         string? problem = await primary.AwaitProblemAsync("data.wal-lost");
         await Wait.UntilAsync("the report to reach the standby", async () =>
             problem is null || (await standby.GetAsync("/cluster")).Json!.ToJsonString().Contains("data.wal-lost", StringComparison.Ordinal));
+        await Wait.UntilAsync("the standby to suspend restore_command",
+            async () => problem is null || await standby.TrySqlAsync("SHOW restore_command") is "");
+        // As archive_timeout would, in a pause that lasts.
+        string segment = await primary.SqlAsync<string>("SELECT pg_walfile_name(pg_switch_wal())");
+        await Wait.UntilAsync("the damaged segment in the archive", () => File.Exists(Path.Combine(archive, segment)));
 
         await standby.RestartPostgresAsync();
         Printed reinit = await cluster.CommandAsync("reinit", TestCluster.Scope, standby.Name, "--force", "--wait");
@@ -87,24 +93,7 @@ public sealed class LostWalTests
     [Fact]
     public Task Standbys_keep_their_copies_and_are_cloned_one_at_a_time() => TestCluster.RunAsync(ClusterOptions.Calm, async cluster =>
     {
-        string archive = Directory.CreateDirectory(Path.Combine(cluster.Root, "archive")).FullName;
-        await cluster.ConfigureAsync(new JsonObject
-        {
-            ["postgresql"] = new JsonObject
-            {
-                ["parameters"] = new JsonObject { ["archive_mode"] = "on", ["archive_command"] = $"cp %p {archive}/%f" },
-                ["recovery_conf"] = new JsonObject { ["restore_command"] = $"cp {archive}/%f %p" },
-            },
-        }.ToJsonString());
-        foreach (TestNode node in cluster.DataNodes)
-        {
-            await Wait.UntilAsync($"archiving on {node.Name}", async () =>
-            {
-                await node.RestartPostgresAsync();
-                return await node.TrySqlAsync("SHOW archive_mode") is "on";
-            });
-        }
-        await cluster.WholeAsync();
+        string archive = await StartArchivingAsync(cluster);
         // A clone from the second timeline needs the history file, which is deleted too.
         (_, TestNode primary) = await cluster.SwitchOverAsync();
         await cluster.WholeAsync();
@@ -175,6 +164,30 @@ public sealed class LostWalTests
             await standby.SqlAsync("SELECT pg_wal_replay_resume()::text");
         }
     });
+
+    /// <summary>A plain copy archives a damaged segment, which pgBackRest would refuse.</summary>
+    private static async Task<string> StartArchivingAsync(TestCluster cluster)
+    {
+        string archive = Directory.CreateDirectory(Path.Combine(cluster.Root, "archive")).FullName;
+        await cluster.ConfigureAsync(new JsonObject
+        {
+            ["postgresql"] = new JsonObject
+            {
+                ["parameters"] = new JsonObject { ["archive_mode"] = "on", ["archive_command"] = $"cp %p {archive}/%f" },
+                ["recovery_conf"] = new JsonObject { ["restore_command"] = $"cp {archive}/%f %p" },
+            },
+        }.ToJsonString());
+        foreach (TestNode node in cluster.DataNodes)
+        {
+            await Wait.UntilAsync($"archiving on {node.Name}", async () =>
+            {
+                await node.RestartPostgresAsync();
+                return await node.TrySqlAsync("SHOW archive_mode") is "on";
+            });
+        }
+        await cluster.WholeAsync();
+        return archive;
+    }
 
     private static async Task<long> FillAsync(TestNode primary)
     {

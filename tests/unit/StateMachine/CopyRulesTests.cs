@@ -55,6 +55,19 @@ public sealed class CopyRulesTests
         NodeView Stuck() => Standby(cluster, Streaming with { IsStreaming = false }).WithBadRecord("stuck");
     }
 
+    [Theory]
+    [InlineData(true, "rejoin.clone")]
+    [InlineData(false, "rejoin.turn")]
+    public void Commits_do_not_wait_for_a_member_whose_clone_fails(bool isStrict, string rule)
+    {
+        TestCluster cluster = Cluster();
+        if (isStrict) cluster.Accept(new PatchConfig("""{"synchronous_mode":true,"synchronous_mode_strict":true}""", 0));
+        cluster.Accept(new ClaimReclone(C, TestCluster.Data("c")));
+        cluster.Accept(new TouchMember(C, TestCluster.Report("c") with { State = PostgresState.Uninitialized, Incarnation = default }));
+        Report(cluster, C, "follow.clone-failed");
+        Assert.Equal(rule, Decide(Standby(cluster, new ServerStopped()).WithBadRecord("stuck")).Rule.Id);
+    }
+
     [Fact]
     public void A_repair_needs_no_turn_beside_a_streaming_standby()
     {
