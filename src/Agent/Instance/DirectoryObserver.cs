@@ -109,7 +109,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
     /// </summary>
     internal async Task LookBelowAsync(Postmaster postmaster, long actionNumber, CancellationToken cancellation)
     {
-        if (Data is null || isNotOurs)
+        if (Data is null or UnusableData || isNotOurs)
         {
             await InspectOwnAsync(actionNumber, cancellation);
             if (Data is UnusableData && inUse is { } last && last.Postmaster == postmaster)

@@ -5,6 +5,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
@@ -264,15 +265,20 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         seenReady = postmaster;
         if (!wasReady && result is StatusResult.NotAccepting) return null;
         (ControlData? control, _) = await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation);
+        string dataDir = instance.Settings.DataDir;
+        string? damage = control is null ? ControlFile.FindProblem(dataDir, self) : null;
         PostgresRole? role = control?.State switch
         {
             ClusterRunState.InProduction => PostgresRole.Primary,
             ClusterRunState.InArchiveRecovery => PostgresRole.Replica,
+            // The server still serves clients, and could not start again if it were killed for a start that takes too
+            // long. A promotion removes standby.signal before the first write.
+            null when damage is not null => SignalFiles.HasStandby(dataDir) ? PostgresRole.Replica : PostgresRole.Primary,
             _ => null,
         };
         if (role is not { } runsAs) return null;
         long now = BootClock.NowMs, since = refused is { } before && before.Postmaster == postmaster ? before.View.SinceMs : now;
-        var view = new ServerRefusing(runsAs, known.State, known.Text, since);
+        var view = new ServerRefusing(runsAs, known.State, damage ?? known.Text, since);
         refused = (postmaster, reader, view, now);
         return view;
     }

@@ -159,7 +159,8 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
             json.WriteString("api_url", node.RestApi.Url);
             json.WriteBoolean("witness", node.IsWitness);
             json.WriteBoolean("knows_group", raft.ClusterId != Guid.Empty);
-            if (node.Postgresql is { } postgres && DataDirectory.ReadSystemIdentifier(postgres.DataDirectory) is { } system)
+            if (node.Postgresql is { } postgres && ControlFile.FindDamage(postgres.DataDirectory) is null
+                && DataDirectory.ReadSystemIdentifier(postgres.DataDirectory) is { } system)
                 json.WriteString("system_identifier", system.ToString(CultureInfo.InvariantCulture));
             json.WriteEndObject();
         }

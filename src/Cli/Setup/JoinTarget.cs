@@ -107,6 +107,8 @@ internal sealed class JoinTarget
     /// <exception cref="CliException">The directory has other content.</exception>
     public void RequireUsable(string data)
     {
+        if (ControlFile.FindDamage(data) is { } damage)
+            throw new CliException($"{damage}. {data} is not changed. Move it away, or choose another --data-dir.");
         if (!Machine.IsEmpty(data) && (DataDirectory.ReadSystemIdentifier(data) is not { } system || $"{system}" != report.DatabaseSystemIdentifier))
             throw new CliException($"{data} is not empty, and is not a copy of this cluster's data. It is not changed. Move it away, or choose another --data-dir.");
     }

@@ -44,7 +44,10 @@ public abstract record DirectoryState
     public sealed record NotADataDirectory(string Reason) : DirectoryState;
     /// <summary>A cluster that our binaries cannot run.</summary>
     public sealed record WrongVersion(int DirectoryVersion, int BinaryVersion, string Reason) : DirectoryState;
-    /// <summary>pg_controldata is missing or fails, or the work mark is damaged or describes other files. The directory is kept as it is.</summary>
+    /// <summary>
+    /// pg_controldata is missing or fails, the control file or the work mark is damaged, or the mark describes other files.
+    /// The directory is kept as it is.
+    /// </summary>
     public sealed record Unreadable(string Reason) : DirectoryState;
     /// <summary>A cluster.</summary>
     public sealed record Valid(ControlData Control) : DirectoryState;
@@ -55,6 +58,8 @@ public static class DataDirectory
 {
     /// <summary>The file in it that keeps a copy of the cluster's dynamic configuration, by Patroni's name.</summary>
     public const string DynamicConfigurationFile = "patroni.dynamic.json";
+
+    private const int MostControlReads = 3;
 
     /// <summary>Whether there is a cluster in it, whole or not: initdb and a clone write this file early.</summary>
     public static bool HasCluster(string dataDir) => File.Exists(Path.Combine(dataDir, "PG_VERSION"));
@@ -144,7 +149,10 @@ public static class DataDirectory
         DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "postmaster.opts")) is { } options && options.Contains("cluster_name=", StringComparison.Ordinal)
         && !options.Contains($"cluster_name={settings.Scope}\"", StringComparison.Ordinal);
 
-    /// <summary>The first field of the control file in every version; null when it cannot be read.</summary>
+    /// <summary>
+    /// The first field of the control file in every version; null when it cannot be read. An unexpected value proves
+    /// nothing if <see cref="ControlFile.FindDamage"/> finds damage.
+    /// </summary>
     public static ulong? ReadSystemIdentifier(string dataDir)
     {
         try
@@ -157,19 +165,30 @@ public static class DataDirectory
         }
     }
 
-    /// <summary>Runs pg_controldata; null with the reason when that fails.</summary>
+    /// <summary>Runs pg_controldata; null with the reason when that fails, or when the control file is damaged.</summary>
     public static async Task<(ControlData? Control, string? Error)> ReadControlDataAsync(PostgresSettings settings, CancellationToken cancellation = default)
     {
         if (ReadMajorVersion(settings.DataDir, out string problem) is not { } version) return (null, problem);
-        ToolResult result = await Tool.RunAsync(new()
+        ChildSpec spec = new()
         {
             File = settings.Binary("pg_controldata"),
             Arguments = ["-D", settings.DataDir],
             // Not the data directory: this only reads, and must not count as a process of the instance.
             WorkingDirectory = "/",
             Environment = Tool.CLocale,
-        }, TimeSpan.FromSeconds(30), cancellation: cancellation);
-        if (!result.IsSuccess) return (null, $"pg_controldata -D {settings.DataDir} failed: {result.Describe()}");
+        };
+        ToolResult result;
+        for (int runs = 1; ; runs++)
+        {
+            result = await Tool.RunAsync(spec, TimeSpan.FromSeconds(30), cancellation: cancellation);
+            // For a wrong CRC, the program prints whatever the file holds and exits with 0. Only its warning tells.
+            if (result.IsSuccess && !result.Output.Contains("untrustworthy", StringComparison.Ordinal)) break;
+            if (result.Exit is not null && ControlFile.FindProblem(settings.DataDir, settings.Name) is { } damage) return (null, damage);
+            if (!result.IsSuccess) return (null, $"pg_controldata -D {settings.DataDir} failed: {result.Describe()}");
+            // The file is intact, so the program has read it during a write, or expects another layout.
+            if (runs == MostControlReads)
+                return (null, $"{spec.File} does not understand the control file of {settings.DataDir}; check postgresql.bin_dir");
+        }
         ControlData? control = ControlData.Parse(result.Output, version, out string? missing);
         return control is null
             ? (null, $"the output of pg_controldata -D {settings.DataDir} has no valid \"{missing}\"; check postgresql.bin_dir")

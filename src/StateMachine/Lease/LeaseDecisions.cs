@@ -28,7 +28,7 @@ internal static class LeaseDecisions
     internal static Decision LostData(NodeView view, LeaderLease lease)
     {
         // The log, the guard and PostgreSQL itself say that all is well; a program that is missing during an upgrade, say, does not take it down.
-        if (view is { Data: UnusableData unread, Server: PrimaryServer })
+        if (view.Data is UnusableData unread && ServerFacts.RunsAsPrimary(view.Server))
             return Decision.Wait(NodeRule.LeaderUnreadData, $"PostgreSQL keeps running, but the agent cannot inspect the data directory: {unread.Reason}");
         string reason = view.Data is UnusableData unusable ? unusable.Reason : "the leader has no usable data";
         // An operator may be in the middle of a restore.

@@ -45,7 +45,7 @@ public sealed record ServerUnresponsive(long SinceMs) : ServerView
 /// The server runs, and its agent cannot ask it anything: the login is refused (pg_hba.conf, a password, a certificate, no connection left), or nothing gets
 /// through to it. That says nothing against the server: clients may be served as before.
 /// </summary>
-/// <param name="Role">Its role by the control file, which every start and promotion writes.</param>
+/// <param name="Role">Its role by the control file, which every start and promotion writes; by standby.signal if that file is damaged.</param>
 /// <param name="SqlState">PostgreSQL's SQLSTATE; empty when no answer of PostgreSQL was received.</param>
 /// <param name="Problem">PostgreSQL's text, or what the connection failed with.</param>
 /// <param name="SinceMs">Since when, CLOCK_BOOTTIME milliseconds.</param>

@@ -50,6 +50,8 @@ public sealed class DiskDecisionTests
         TestCluster cluster = Led("a", "b", "c");
         Decision decision = NodeDecisions.Decide(View(cluster, "a", DiskView.Healthy, Primary, new UnusableData("Too many open files")));
         Assert.Equal(("leader.unread-data", 0), (decision.Rule, decision.Effects.Length));
+        var refusing = new ServerRefusing(PostgresRole.Primary, "XX000", "pg_control is damaged", 0);
+        Assert.Equal("leader.unread-data", RuleOf(View(cluster, "a", DiskView.Healthy, refusing, new UnusableData("pg_control is damaged"))));
         Assert.Equal("leader.lost-data", RuleOf(View(cluster, "a", DiskView.Healthy, Primary, new NoData())));
     }
 
