@@ -79,7 +79,7 @@ public sealed partial class ActionExecutor
         return result switch
         {
             RewindResult.Failed failed => new(failed.Reason) { TimedOut = failed.TimedOut },
-            RewindResult.Impossible impossible => new(impossible.Reason),
+            RewindResult.Impossible impossible => new(impossible.Reason) { IsUnavailable = impossible.IsUnavailable },
             _ => ActionOutcome.Ok,
         };
     }

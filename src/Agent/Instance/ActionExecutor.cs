@@ -44,6 +44,9 @@ public readonly record struct ActionOutcome(string? Failure)
     /// <inheritdoc cref="ActionResult.TimedOut"/>
     public bool TimedOut { get; init; }
 
+    /// <inheritdoc cref="ActionResult.IsUnavailable"/>
+    public bool IsUnavailable { get; init; }
+
     /// <summary>Runs what the HA loop waits for. Whatever it throws is its failure: an end that nobody hears of would be waited for for ever.</summary>
     public static async Task<ActionOutcome> OfAsync(Func<Task<ActionOutcome>> work)
     {

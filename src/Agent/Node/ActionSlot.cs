@@ -50,7 +50,8 @@ internal sealed class ActionSlot(Mailbox mailbox, InstanceObserver observer, Can
             {
                 ActionOutcome outcome = await ActionOutcome.OfAsync(() => work(action));
                 progress = "";
-                End(new(kind, outcome.Failure is null, outcome.Failure ?? "", BootClock.NowMs, context) { TimedOut = outcome.TimedOut }, () =>
+                ActionResult result = new(kind, outcome.Failure is null, outcome.Failure ?? "", BootClock.NowMs, context);
+                End(result with { TimedOut = outcome.TimedOut, IsUnavailable = outcome.IsUnavailable }, () =>
                 {
                     running = null;
                     after(outcome.Failure);

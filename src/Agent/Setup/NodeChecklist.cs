@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.StateMachine.State;
 using static Patroni.Raft.Agent.Setup.Finding;
@@ -61,7 +62,7 @@ public static class NodeChecklist
             ? $"pages of {string.Join(", ", damaged)} have failed their checksums; check the disk, and re-clone this member with 'patroni-raft reinit CLUSTER MEMBER' "
                 + "(switch over first if it is the leader)"
             : IsOn("data_checksums") ? null
-            : IsOn("wal_log_hints") ? "data checksums are off, so corruption can go unnoticed; see pg_checksums"
+            : IsOn("wal_log_hints") ? $"data checksums are off, so corruption can go unnoticed; see {DataFormat.Procedure}"
             : "data checksums and wal_log_hints are off, so pg_rewind cannot work; turn wal_log_hints on and restart");
         yield return Of("postgres-authentication", "pg_hba.conf has no weak rule, and no password is stored as MD5", Warning,
             server.WeakRules.Count > 0 ? $"pg_hba.conf admits other hosts with trust or a clear text password in line {string.Join(", ", server.WeakRules)}"

@@ -2,6 +2,7 @@ using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Setup;
+using Patroni.Raft.Postgres.Directories;
 using static Patroni.Raft.Agent.Setup.Finding;
 
 namespace Patroni.Raft.Cli.Doctor;
@@ -38,7 +39,23 @@ internal sealed record Inspection(IReadOnlyList<Finding> Findings, IReadOnlyList
             let version = answer.Report!.Server?.Version
             where version is not null
             select (answer.Report!.Name, $"{version / 10_000}.{version % 10_000}")));
-        return new(findings, down);
+        return new([.. findings, .. OfChecksums(reported)], down);
+    }
+
+    /// <summary>Each member reports its own setting, so only a difference needs a further line.</summary>
+    private static IEnumerable<Finding> OfChecksums(Inspected[] reported)
+    {
+        Finding same = MemberChecks.Same("checksums", $"setting {DataFormat.ChecksumsName}",
+            from answer in reported
+            let value = answer.Report!.Server?.Settings.GetValueOrDefault(DataFormat.ChecksumsName)
+            where value is not null
+            select (answer.Report!.Name, value));
+        if (same.Status == Ok) yield break;
+        yield return same with
+        {
+            Message = $"{same.Message}. A major upgrade is refused, and a failover can need a re-clone in place of pg_rewind; "
+                + $"see {DataFormat.Procedure}",
+        };
     }
 
     /// <summary>A refusal is a fault of the node only if this command has the CA or the credentials that the node should accept.</summary>

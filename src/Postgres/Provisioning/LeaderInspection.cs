@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using Npgsql;
 using Npgsql.Replication;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
@@ -15,7 +16,9 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <param name="InRecovery">Whether it is a standby.</param>
 /// <param name="CheckpointTimeline">Timeline of its last checkpoint.</param>
 /// <param name="History">Its timeline and ancestors.</param>
-public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, TimelineId CheckpointTimeline, TimelineHistory History)
+/// <param name="Format">The format of its data.</param>
+public sealed record LeaderInspection(
+    ulong SystemIdentifier, bool InRecovery, TimelineId CheckpointTimeline, TimelineHistory History, DataFormat Format)
 {
     /// <summary>
     /// Whether the control file shows the current timeline. Before the first checkpoint after a promotion pg_rewind reads the old
@@ -33,14 +36,16 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
     {
         await using LocalServer server = LocalServer.ForRewind(address, settings, limit);
         await using NpgsqlConnection connection = await server.OpenAsync(timeout);
-        await using NpgsqlCommand command = new("""
+        await using NpgsqlCommand command = new($"""
             SELECT s.system_identifier::text, pg_catalog.pg_is_in_recovery(), c.timeline_id,
-              CASE WHEN pg_catalog.pg_is_in_recovery() THEN NULL ELSE pg_catalog.substr(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 1, 8) END
+              CASE WHEN pg_catalog.pg_is_in_recovery() THEN NULL ELSE pg_catalog.substr(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 1, 8) END,
+              pg_catalog.current_setting('{DataFormat.ChecksumsName}'), pg_catalog.current_setting('{DataFormat.WalSegmentSizeName}')
             FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_checkpoint() c
             """, connection);
         ulong system;
         bool recovery;
         TimelineId checkpoint, current;
+        DataFormat format;
         await using (NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token))
         {
             await reader.ReadAsync(timeout.Token);
@@ -48,6 +53,7 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
             recovery = reader.GetBoolean(1);
             checkpoint = new((uint)reader.GetInt32(2));
             current = recovery ? checkpoint : new(uint.Parse(reader.GetString(3), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
+            format = new(reader.GetString(4), reader.GetString(5));
         }
         (string[] missing, string? advice) = await MissingPrivilegesAsync(connection, timeout.Token);
         TimelineHistory? history = new(current, []);
@@ -59,7 +65,7 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
             history = TimelineHistory.Parse(current, Encoding.UTF8.GetString(content));
             if (history is null) return (null, $"{TimelineHistory.FileName(current)} on {address} is not a valid timeline history file");
         }
-        return ((LeaderInspection?)new LeaderInspection(system, recovery, checkpoint, history) { MissingPrivileges = advice }, (string?)null);
+        return ((LeaderInspection?)new LeaderInspection(system, recovery, checkpoint, history, format) { MissingPrivileges = advice }, (string?)null);
     }, failed);
 
     /// <summary>Whether a failure says only that the server was too slow.</summary>
@@ -94,6 +100,19 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
         await using LocalServer server = LocalServer.At(address, replication, "", null);
         await using var connection = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
         return ((ulong?)ulong.Parse((await connection.IdentifySystem(timeout.Token)).SystemId, CultureInfo.InvariantCulture), (string?)null);
+    });
+
+    /// <summary>Asks a server for the format of its data, with the login that a standby needs anyway.</summary>
+    /// <returns>The format, or null and why there is none.</returns>
+    internal static Task<(DataFormat? Format, string? Error)> ReadFormatAsync(
+        PostgresAddress address, Credentials replication, TimeSpan limit, CancellationToken cancellation) =>
+        AskAsync(address, limit, cancellation, async timeout =>
+    {
+        await using LocalServer server = LocalServer.At(address, replication, "", null);
+        await using var connection = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
+        var format = new DataFormat(await connection.Show(DataFormat.ChecksumsName, timeout.Token),
+            await connection.Show(DataFormat.WalSegmentSizeName, timeout.Token));
+        return ((DataFormat?)format, (string?)null);
     });
 
     /// <summary>Where a server keeps its tablespaces; none when it does not say.</summary>

@@ -19,10 +19,14 @@ public static class RewindTrial
     {
         if (!settings.UsePgRewind) return "use_pg_rewind is off; turn it on with 'patroni-raft edit-config', or in the node's file if it is set there";
         if (WhyNoProgram(settings) is { } missing) return missing;
-        if (await DataDirectory.ReadControlDataAsync(settings, cancellation) is ({ AllowsRewind: false }, _)) return NoHints;
+        (ControlData? control, string? unread) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
+        if (control is null) return unread;
+        if (!control.AllowsRewind) return NoHints;
         if (source is not { } address) return null;
         (LeaderInspection? inspected, string? error) = await LeaderInspection.ReadAsync(address, settings, Limit, cancellation);
         if (inspected is null) return $"{error}; check the password and the pg_hba rule of user {settings.RewindCredentials.Username}";
+        if (DataFormat.Of(control).DifferenceFrom(inspected.Format, "that member") is { } difference)
+            return $"{difference}; see {DataFormat.Procedure}";
         if (inspected.MissingPrivileges is { } privileges) return privileges;
 
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);

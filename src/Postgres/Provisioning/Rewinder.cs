@@ -31,7 +31,11 @@ public abstract record RewindResult
         public bool TimedOut { get; init; }
     }
     /// <summary>It will never work here: only a clone helps.</summary>
-    public sealed record Impossible(string Reason) : RewindResult;
+    public sealed record Impossible(string Reason) : RewindResult
+    {
+        /// <inheritdoc cref="ActionResult.IsUnavailable"/>
+        public bool IsUnavailable { get; init; }
+    }
 }
 
 /// <summary>
@@ -122,7 +126,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
                 case DivergenceResult.Diverged diverged: why = diverged.Reason; break;
             }
         }
-        if (Obstacle(control) is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
+        if (WhyUnavailable(control, source.Format) is { } unsuited)
+            return new RewindResult.Impossible($"{why}; {unsuited}") { IsUnavailable = true };
+        if (Obstacle() is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
         // With an archive, recovery fetches these segments one by one, which needs less space.
         string[] kept = HasRestoreCommand(settings)
             ? []
@@ -168,11 +174,16 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 
     private void NoteFailure(Exception failure) => timedOut = LeaderInspection.IsTimeout(failure);
 
-    private string? Obstacle(ControlData control) =>
+    /// <summary>pg_rewind does not compare the formats. It keeps most local pages, and takes the source's control file.</summary>
+    private static string? WhyUnavailable(ControlData control, DataFormat source) =>
+        DataFormat.Of(control).DifferenceFrom(source, "the leader") is { } difference ? $"pg_rewind cannot be used, because {difference}"
+        : !control.AllowsRewind ? "pg_rewind needs data checksums or wal_log_hints, and this cluster has neither"
+        : null;
+
+    private string? Obstacle() =>
         DataDirectory.WasNeverStarted(settings.DataDir) ? "pg_rewind cannot process a copy that was never started; this "
             + "member must be re-cloned"
         : !settings.UsePgRewind ? "postgresql.use_pg_rewind is off"
-        : !control.AllowsRewind ? "pg_rewind needs data checksums or wal_log_hints, and this cluster has neither"
         : WhyNoProgram(settings);
 
     internal static string? WhyNoProgram(PostgresSettings instance) =>

@@ -6,6 +6,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 
@@ -18,6 +19,7 @@ namespace Patroni.Raft.Postgres.Upgrades;
 public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
 {
     private const string Marker = "patroni-raft-problem: ";
+    private static readonly TimeSpan LoginLimit = TimeSpan.FromSeconds(10);
     private readonly List<string> problems = [], findings = [];
     private string[] unused = [];
 
@@ -84,6 +86,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
             problems.Add($"pg_upgrade must log in as {cluster.InstallUser}, who created the cluster. Give that role the LOGIN attribute for the upgrade");
         if (!cluster.IsStandby) problems.AddRange(UpgradeInventory.Obstacles(inventory));
         findings.AddRange(inventory.Items.Select(item => UpgradeInventory.Describe(item, from, cluster.IsStandby, state)).OfType<string>());
+        if (cluster.IsStandby) await CheckFormatAsync(control, state, cancellation);
         CheckNamedFiles(cluster);
         CheckArchive(cluster);
         CheckSpace(cluster, control);
@@ -133,6 +136,19 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         findings.Insert(0, string.Create(CultureInfo.InvariantCulture,
             $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases.Count} databases, "
             + $"{cluster.Relations} relations and {cluster.LargeObjects} large objects"));
+    }
+
+    /// <summary>A standby keeps its own pages, and gets the primary's control file. <see cref="VersionSwitch"/> compares again.</summary>
+    private async Task CheckFormatAsync(ControlData control, ClusterState state, CancellationToken cancellation)
+    {
+        if (state.Leader is not { } name || state.Members.GetValueOrDefault(name) is not { Report: var leader }) return;
+        (DataFormat? format, string? error) =
+            await LeaderInspection.ReadFormatAsync(new(leader.Host, leader.Port), Old.Replication, LoginLimit, cancellation);
+        // A cascading standby may have no login at the primary.
+        if (format is null)
+            findings.Add($"this standby is cloned if its data checksums differ from those of {name}, which cannot be asked now ({error})");
+        else if (DataFormat.Of(control).DifferenceFrom(format, name.Value) is { } difference)
+            problems.Add($"{difference}. Make the members equal as in {DataFormat.Procedure}, or run 'patroni-raft reinit CLUSTER MEMBER --from-leader'");
     }
 
     /// <summary>A configuration that stays in the old package's directory would let a purge of that package delete the new database.</summary>

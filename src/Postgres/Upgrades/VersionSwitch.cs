@@ -43,9 +43,12 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         // pg_upgrade has renamed the control file of the converted primary.
         if (hasOld && record.Stage != UpgradeStage.Converted && DataDirectory.ReadSystemIdentifier(layout.Data) != upgrade.OtherSystem
             && DirectoryWork.Find(Old.StateDirectory, Old.DataDir) is null)
-            throw new IOException($"{Old.DataDir} does not contain the cluster's data of PostgreSQL {from}. Move it away, and the agent clones the primary");
+        {
+            string cause = ControlFile.FindDamage(layout.Data) ?? $"{Old.DataDir} does not contain the cluster's data of PostgreSQL {from}";
+            throw new IOException($"{cause}. Move the data directory away, and the agent clones the primary");
+        }
 
-        string? doubt = isThere ? null : hasOld ? await StageAsync(cancellation) : "the member had no data";
+        string? doubt = isThere ? null : hasOld ? await StageAsync(binDir, cancellation) : "the member had no data";
         bool isLinked = !isThere && doubt is null;
         var files = new CarriedFiles(to, (layout.Data, data), (Old.ConfigDir?.TrimEnd('/') ?? data, config ?? data));
         if (isLinked) CarryData(files);
@@ -118,7 +121,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
     private bool IsCurrent(string directory) => DataDirectory.ReadSystemIdentifier(directory) == state.SystemIdentifier;
 
     /// <summary>Makes the staged directory complete. Returns why the member must be cloned instead, or null.</summary>
-    private async Task<string?> StageAsync(CancellationToken cancellation)
+    private async Task<string?> StageAsync(string binDir, CancellationToken cancellation)
     {
         if (upgrade.IsRolledBack) return "the upgrade was rolled back";
         if (record.Id == upgrade.Id && record.Stage == UpgradeStage.Converted && IsCurrent(layout.Staged)) return null;
@@ -134,7 +137,9 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
                 return "it did not stop cleanly at the shutdown checkpoint";
             PgUpgrade.DeleteStaged(layout, upgrade.To);
             UpgradeManifest.Build(layout, upgrade.NewSystem, cancellation);
-            return null;
+            // The checks have compared the members, but pg_checksums can have run since, above all on the stopped reserve.
+            ControlData staged = await PgUpgrade.ReadControlAsync(Old with { BinDir = binDir, DataDir = layout.Staged }, cancellation);
+            return DataFormat.Of(control).DifferenceFrom(DataFormat.Of(staged), "the upgraded primary");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

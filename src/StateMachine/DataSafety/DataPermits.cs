@@ -83,7 +83,8 @@ public static class DataPermits
         if (defect == DataDefect.WalGap) return Grant(DataTreatment.Restream);
         bool hasFailed = canRewind && view.Memory.Actions.Last is { Kind: ActionKind.Rewind, Succeeded: false, TimedOut: false } last
             && last.Context == ActionContexts.ContextOf(view.State);
-        bool replacesAfterFailure = hasFailed && traits.UsePgRewind && traits.RemoveDataOnRewindFailure && !view.State.IsStandbyCluster;
+        bool replacesAfterFailure = hasFailed && traits.UsePgRewind && !view.State.IsStandbyCluster
+            && (traits.RemoveDataOnRewindFailure || (traits.RemoveDataOnDivergedTimelines && view.Memory.Actions.Last!.IsUnavailable));
         bool isExplained = defect switch
         {
             DataDefect.OwnLeftovers => IsOwnLeftover(view),

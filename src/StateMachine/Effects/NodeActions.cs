@@ -224,4 +224,7 @@ public sealed record ActionResult(ActionKind Kind, bool Succeeded, string Reason
 {
     /// <summary>Whether a rewind failed only because of a time limit, which says nothing against the data.</summary>
     public bool TimedOut { get; init; }
+
+    /// <summary>Whether pg_rewind was not run, because it cannot work with the format of this member's data.</summary>
+    public bool IsUnavailable { get; init; }
 }

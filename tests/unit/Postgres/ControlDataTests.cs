@@ -76,6 +76,16 @@ Mock authentication nonce:            4b5703dae93ecd6e375c18dfb02deb59bfa03a835a
         Assert.Equal(new StandbyLimits(100, 8, 10, 0, 64), data.Limits);
     }
 
+    [Fact]
+    public void The_format_is_compared_in_the_words_of_the_server()
+    {
+        ControlData data = ControlData.Parse(Sample, 15, out _)!;
+        Assert.Equal(new("on", "1GB"), DataFormat.Of(data with { DataChecksums = true, WalSegmentSizeBytes = 1 << 30 }));
+        Assert.Null(DataFormat.Of(data).DifferenceFrom(new("off", "16MB"), "a"));
+        Assert.Contains("data_checksums", DataFormat.Of(data).DifferenceFrom(new("on", "16MB"), "a"));
+        Assert.Contains("wal_segment_size", DataFormat.Of(data).DifferenceFrom(new("off", "64MB"), "a"));
+    }
+
     /// <summary>Outputs of the versions whose control files differ; 18 has checksums on unless told otherwise.</summary>
     [Theory]
     [InlineData(13, false)]

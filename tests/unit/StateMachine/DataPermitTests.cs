@@ -74,6 +74,18 @@ public sealed class DataPermitTests
         Assert.Null(Treatment(cluster, view.WithLastAction(view.Memory.Actions.Last! with { TimedOut = true })));
     }
 
+    [Theory]
+    [InlineData(true, false, DataTreatment.Remove)]
+    [InlineData(false, true, DataTreatment.Remove)]
+    [InlineData(false, false, null)]
+    public void Unavailable_rewind_removes_the_data_with_either_setting(bool onFailure, bool onDivergence, DataTreatment? expected)
+    {
+        TestCluster cluster = AfterFailover();
+        NodeView view = View(cluster, A, 1, new() { RemoveDataOnRewindFailure = onFailure, RemoveDataOnDivergedTimelines = onDivergence });
+        ActionResult refused = new(ActionKind.Rewind, false, "other checksums", view.NowMs, ActionContexts.ContextOf(cluster.State));
+        Assert.Equal(expected, Treatment(cluster, view.WithLastAction(refused with { IsUnavailable = true })));
+    }
+
     [Fact]
     public void Bad_record_is_no_evidence_whatever_is_configured()
     {
