@@ -23,6 +23,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
     // Guards the files and the fields below. The HA loop never takes it, because a disk can hang.
     private readonly Lock gate = new();
     private readonly Dictionary<string, (int Count, long RetryMs)> failures = [];
+    private readonly DeletedWalMonitor deletions = new();
     private string? current;
     private SegmentRange? lastArchived;
     private WalSet checkedForMarks;
@@ -58,6 +59,8 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         bool takesAll = !asPrimary && await HasLeftoversAsync(known);
         lock (gate)
         {
+            // The new archiver deletes the marks of missing files at once.
+            if (asPrimary) deletions.Look(known with { Writing = null }, BacklogOf(known), Reload);
             if (takesAll) Collect(known);
             else if (Waiting(known) is [var first, ..] waiting)
             {
@@ -150,7 +153,9 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
     private void Collect(ArchiveOrder of)
     {
         WalBacklog backlog = BacklogOf(of);
-        if (of.IsTracked && !SignalFiles.HasStandby(instance.Settings.DataDir)) backlog.NoteArchiver(of.OwnTimeline);
+        WalSet passed = backlog.Passed(of.OwnTimeline, null);
+        deletions.Look(of with { Writing = null }, backlog, Reload);
+        if (of.IsTracked && !SignalFiles.HasStandby(instance.Settings.DataDir)) backlog.NoteArchiver(passed);
         backlog.Take(Waiting(of), Reload);
     }
 
@@ -176,11 +181,13 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
     private void Survey(ArchiveOrder now, bool collects)
     {
         WalBacklog backlog = BacklogOf(now);
+        WalSet passed = now.Writing is { } writing ? backlog.Passed(writing.Timeline, writing.First) : default;
+        deletions.Look(now, backlog, Reload);
         backlog.Skip(now.Discard);
         if (collects) Collect(now);
         backlog.TakeUnmarked(now.Unconfirmed - checkedForMarks, Reload);
         checkedForMarks = now.Unconfirmed;
-        backlog.Add((now.Keep - backlog.Archived(null) - backlog.SetOf(backlog.Names())).Files().Select(file => file.Name(now.SegmentBytes)), Reload);
+        backlog.Add((now.Keep - backlog.Archived() - backlog.SetOf(backlog.Names())).Files().Select(file => file.Name(now.SegmentBytes)), Reload);
         // In this order, a call that ends meanwhile is seen either as running or by its result.
         HashSet<string> running = backlog.Names().Count == 0 ? [] : instance.ArchiveCalls.Find();
         foreach ((string result, string name) in ArchiveCall.Successes(backlog).Concat(instance.ArchiveCalls.Successes()))
@@ -195,7 +202,10 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         backlog.Protect(Reload, now.AvoidsRecycling);
         IReadOnlyList<string> names = backlog.Names();
         string[] due = [.. names.Where(name => !IsIn(now.Leave, name))];
-        WalSet held = backlog.SetOf(names), archived = backlog.Archived(now.Writing), missing = now.Keep - held - archived;
+        WalSet held = backlog.SetOf(names);
+        // A file of the backlog has the mark of an archived file, also after it was deleted or found unusable.
+        backlog.NoteDeleted((latest.Held & now.Unconfirmed) - held - backlog.Archived());
+        WalSet archived = backlog.Archived(passed), missing = now.Keep + backlog.Deleted() - held - archived;
         running.IntersectWith(names);
         long nowMs = BootClock.NowMs;
         if (due.Length == 0) failure = "";

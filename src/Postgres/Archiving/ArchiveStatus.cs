@@ -12,6 +12,8 @@ public sealed class ArchiveStatus(string dataDir)
 {
     private readonly string wal = Path.Combine(dataDir, "pg_wal"), directory = Path.Combine(dataDir, "pg_wal", "archive_status");
 
+    internal string Location => directory;
+
     /// <summary>How many files wait, counted up to <paramref name="maximum"/>.</summary>
     public int Count(int maximum = 1000)
     {
@@ -59,7 +61,12 @@ public sealed class ArchiveStatus(string dataDir)
     /// <summary>
     /// Marks a segment that is not waiting, so that PostgreSQL never archives it, not even as <c>.partial</c>.
     /// </summary>
-    public void Skip(string name) => DurableFile.Write(Path.Combine(directory, name + ".done"), "", DataFileMode.Of(dataDir));
+    public void Skip(string name)
+    {
+        // The directory may have been deleted with the WAL files, and PostgreSQL creates it only at its start.
+        Directory.CreateDirectory(directory, File.GetUnixFileMode(wal));
+        DurableFile.Write(Path.Combine(directory, name + ".done"), "", DataFileMode.Of(dataDir));
+    }
 
     /// <summary>
     /// Marks the incomplete last segments of a timeline's ancestors as archived, unless they already wait. Their valid
@@ -85,15 +92,22 @@ public sealed class ArchiveStatus(string dataDir)
         !File.Exists(Path.Combine(directory, name + ".ready")) && !File.Exists(Path.Combine(directory, name + ".done"))
         && File.Exists(Path.Combine(wal, name));
 
+    /// <summary>The waiting files that do not exist. The second check excludes a file that was archived and removed meanwhile.</summary>
+    internal IEnumerable<string> Orphaned() =>
+        Marked(".ready").Where(name => IsGone(name) && File.Exists(Path.Combine(directory, name + ".ready")));
+
+    /// <summary>Whether a file is missing, and no mark says that it was archived.</summary>
+    internal bool IsGone(string name) => !File.Exists(Path.Combine(wal, name)) && !File.Exists(Path.Combine(directory, name + ".done"));
+
     /// <summary>History files come first, because a promotion elsewhere needs them to choose its timeline.</summary>
     internal static IReadOnlyList<string> InOrder(IEnumerable<string> names) =>
         [.. names.Distinct().OrderByDescending(static name => name.EndsWith(".history", StringComparison.Ordinal)).ThenBy(static name => name, StringComparer.Ordinal)];
 
-    /// <summary>The files of a primary's own timeline that its archiver has finished. It takes the oldest segment first.</summary>
+    /// <summary>The files of a primary's own timeline that its archiver has archived or skipped. It takes the oldest segment first.</summary>
     /// <param name="timeline">The timeline.</param>
     /// <param name="writing">The segment that was being written before this call; null if the primary has stopped.</param>
     /// <param name="segmentBytes">The size of a segment.</param>
-    internal WalSet Archived(TimelineId timeline, long? writing, int segmentBytes)
+    internal WalSet Passed(TimelineId timeline, long? writing, int segmentBytes)
     {
         long[] Segments(string suffix) =>
             [.. Marked(suffix).Select(name => SegmentRange.Parse(name, segmentBytes))

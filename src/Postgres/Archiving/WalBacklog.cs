@@ -22,12 +22,16 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
     private readonly string wal = Path.Combine(settings.DataDir, "pg_wal"), links = Path.Combine(settings.DataDir, Links);
     private readonly ArchiveStatus status = new(settings.DataDir);
 
-    /// <summary>The directory for the copies, the results of calls and the list of archived files.</summary>
+    /// <summary>The directory for the copies, the results of calls and the lists of archived and of deleted files.</summary>
     public string Home { get; } = Path.Combine(settings.StateDirectory, "unarchived-wal", system.ToString(CultureInfo.InvariantCulture));
+
+    internal ArchiveStatus Status => status;
 
     private string Copies => Path.Combine(Home, "pg_wal");
 
     private string KnownFile => Path.Combine(Home, "archived");
+
+    private string DeletedFile => Path.Combine(Home, "deleted");
 
     /// <summary>The names of the files, in the order in which they are archived.</summary>
     public IReadOnlyList<string> Names() => ArchiveStatus.InOrder(NamesIn(links).Concat(NamesIn(Copies)));
@@ -38,16 +42,29 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
     /// <summary>The path of a file of the backlog, or null.</summary>
     public string? PathOf(string name) => new[] { Copies, links }.Select(directory => Path.Combine(directory, name)).FirstOrDefault(File.Exists);
 
+    /// <summary>The files that the archiver has passed. Only a later <see cref="DeletedWalMonitor.Look"/> tells which of them it has skipped.</summary>
+    /// <param name="timeline">The timeline that this member writes or wrote.</param>
+    /// <param name="writing">The segment that is being written; null if the primary has stopped.</param>
+    public WalSet Passed(TimelineId timeline, long? writing) => status.Passed(timeline, writing, segmentBytes);
+
     /// <summary>The files that are known to be archived.</summary>
-    /// <param name="writing">The segment that a running primary writes, or null.</param>
-    public WalSet Archived(SegmentRange? writing) =>
-        Known() + (writing is null ? default : status.Archived(writing.Timeline, writing.First, segmentBytes) - SetOf(Names()));
+    /// <param name="passed">The result of <see cref="Passed"/>, on a primary.</param>
+    public WalSet Archived(WalSet passed = default) => Read(KnownFile) + (passed - SetOf(Names()) - Deleted());
+
+    /// <summary>The files that were deleted from <c>pg_wal</c> before they were archived.</summary>
+    public WalSet Deleted() => Read(DeletedFile);
 
     /// <summary>The first segment of the newest base backup, or null.</summary>
     public SegmentRange? NewestBackup() => status.NewestBackup(segmentBytes);
 
     /// <summary>Records how far the archiver of a stopped primary has come. A standby's marks no longer tell that.</summary>
-    public void NoteArchiver(TimelineId timeline) => Note(status.Archived(timeline, null, segmentBytes) - SetOf(Names()));
+    public void NoteArchiver(WalSet passed) => Note(KnownFile, Archived(passed), KnownRanges);
+
+    /// <summary>Records deleted files. None is ever forgotten, because it would then count as archived.</summary>
+    public void NoteDeleted(WalSet files)
+    {
+        if (!files.IsEmpty) Note(DeletedFile, files, int.MaxValue);
+    }
 
     /// <summary>Takes waiting files away from PostgreSQL's archiver.</summary>
     public void Take(IReadOnlyCollection<string> waiting, Action reload)
@@ -94,7 +111,7 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
     /// <summary>Records that a file is archived, and deletes it.</summary>
     public void Complete(string name)
     {
-        Note(SetOf([name]));
+        Note(KnownFile, SetOf([name]), KnownRanges);
         Delete(name);
     }
 
@@ -157,15 +174,15 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
         DurableFile.FsyncDirectory(directory);
     }
 
-    private WalSet Known() => new((DurableFile.ReadOrNull(KnownFile) ?? "").Split('\n').Select(static line =>
+    private static WalSet Read(string path) => new((DurableFile.ReadOrNull(path) ?? "").Split('\n').Select(static line =>
         line.Split(' ') is [var a, var b, var c] && uint.TryParse(a, out uint timeline) && long.TryParse(b, out long first) && long.TryParse(c, out long end)
             ? new SegmentRange(new(timeline), first, end)
             : null).OfType<SegmentRange>());
 
-    private void Note(WalSet archived)
+    private void Note(string path, WalSet added, int mostRanges)
     {
         Directory.CreateDirectory(Home);
-        DurableFile.WriteIfChanged(KnownFile,
-            string.Concat((Known() + archived).Ranges.TakeLast(KnownRanges).Select(static files => $"{files.Timeline} {files.First} {files.End}\n")));
+        DurableFile.WriteIfChanged(path,
+            string.Concat((Read(path) + added).Ranges.TakeLast(mostRanges).Select(static files => $"{files.Timeline} {files.First} {files.End}\n")));
     }
 }

@@ -66,7 +66,7 @@ public static class BacklogRules
             IsTracked = true,
             Unconfirmed = order.Writing is { } writing ? Unconfirmed(archive, writing) : default,
             Keep = Adopts(view) ? StoredOrphans(view, archive)
-                : view.Server is StandbyServer standby && view.Report.ReplicationState == "streaming"
+                : view.Server is StandbyServer standby && (view.Report.ReplicationState == "streaming" || HasRecordedWal(view, archive))
                 ? Replayed(archive.Gaps() - discarded, SegmentRange.SegmentOf(standby.ReplayLsn, segmentBytes))
                 : inherited,
             Leave = left + (unowned - view.Observed.Archive.Refused),
@@ -234,16 +234,20 @@ public static class BacklogRules
     private static bool Adopts(NodeView view) =>
         view is { State.Vacancy: not null, Memory.Disks.Data.State: DiskState.Full } && CanArchive(view.State, view.Self);
 
-    /// <summary>
-    /// The complete orphaned segments in <c>pg_wal</c>. A record from before the last promotion still lists the
-    /// segment with the fork, of which a standby has only a part. An unrecorded promotion can have written other WAL
-    /// under the same names.
-    /// </summary>
+    /// <summary>The complete orphaned segments in <c>pg_wal</c>.</summary>
     private static WalSet StoredOrphans(NodeView view, ArchiveState archive) =>
-        archive.Timeline == view.State.LatestPromotion?.Timeline && view.Observed.Directory.StoredWal is { } stored
-        && WalOrigin.IsOfKnownOrigin(view.State, view.Observed.Directory.FollowMark, view.Data, view.Server)
+        view.Observed.Directory.StoredWal is { } stored && HasRecordedWal(view, archive)
             ? Orphaned(view.State, archive) & stored.Finished
             : default;
+
+    /// <summary>
+    /// Whether the member's files are those that the record means. A record from before the last promotion still lists
+    /// the segment with the fork, of which a standby has only a part. An unrecorded promotion can have written other
+    /// WAL under the same names.
+    /// </summary>
+    private static bool HasRecordedWal(NodeView view, ArchiveState archive) =>
+        archive.Timeline == view.State.LatestPromotion?.Timeline
+        && WalOrigin.IsOfKnownOrigin(view.State, view.Observed.Directory.FollowMark, view.Data, view.Server);
 
     private static WalSet Unconfirmed(ArchiveState archive, SegmentRange writing)
     {

@@ -20,7 +20,7 @@ public sealed record ArchiveObservation
     public long? DueSinceMs { get; init; }
     /// <summary>The files that the member knows to be archived.</summary>
     public WalSet Archived { get; init; }
-    /// <summary>The files that the member was to keep, but does not have.</summary>
+    /// <summary>The files that the member was to keep or to archive, but does not have.</summary>
     public WalSet Missing { get; init; }
     /// <summary>The files whose archiving has failed repeatedly, and that could not be found in the archive.</summary>
     public WalSet Refused { get; init; }

@@ -51,6 +51,27 @@ public sealed class ArchiveGapTests
     });
 
     [Fact]
+    public Task The_standby_archives_wal_that_was_deleted_on_the_primary() => GatedArchive.RunAsync(TwoCopies, restores: false, async (cluster, archive) =>
+    {
+        TestNode primary = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
+        await archive.SettleAsync();
+        archive.Close($"broken-{primary.Name}");
+        archive.Close($"broken-{standby.Name}");
+        string[] deleted = await GatedArchive.WriteAsync(primary, 3);
+        await archive.RecycleAsync();
+
+        foreach (string name in deleted) File.Delete(Path.Combine(primary.DataDirectory, "pg_wal", name));
+        archive.Open($"broken-{primary.Name}");
+        await archive.HasAsync(await GatedArchive.WriteAsync(primary, 1));
+        await GatedArchive.ReportsAsync(primary, "archive.gap");
+        await archive.RecycleAsync();
+        archive.Open($"broken-{standby.Name}");
+
+        await archive.IsCompleteAsync();
+        await GatedArchive.ReportsAsync(primary, "archive.gap", false);
+    });
+
+    [Fact]
     public Task A_leftover_segment_of_an_earlier_timeline_does_not_block_the_archiver() =>
         GatedArchive.RunAsync(TwoCopies, restores: true, async (cluster, archive) =>
         {

@@ -117,6 +117,16 @@ public sealed class BacklogRulesTests
     }
 
     [Fact]
+    public void A_standby_keeps_wal_that_was_deleted_on_the_primary_even_if_it_cannot_stream()
+    {
+        Settle(() => Primary(B, 2, new() { Held = Left, Archived = Files(2, 0, 9), Missing = Files(2, 10, 12) }));
+        NodeView cutOff = cluster.View(C, new StandbyServer(new(2), new(In(12)), new(In(12)), B, false, [])).Archiving();
+
+        Assert.Equal((Files(2, 10, 12), Files(2, 10, 11)), (Archive.Gaps(), BacklogRules.OrderOf(TestCluster.Marked(cutOff))!.Keep));
+        Assert.True(BacklogRules.OrderOf(cutOff.WithFollowMark(null))!.Keep.IsEmpty);
+    }
+
+    [Fact]
     public void A_refusal_is_no_gap_while_the_archive_takes_nothing()
     {
         cluster.Silence("a");
