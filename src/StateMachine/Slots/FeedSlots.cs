@@ -192,9 +192,14 @@ public static class FeedSlots
     /// Whether the slot of a consumer that is gone is dropped, so that it cannot fill the disk: to begin anew is better than no primary. It is never moved
     /// forward, which its consumer would not notice, and only the log keeps it from being made again.
     /// </summary>
-    private static bool IsGivenUp(NodeView view, ReplicationSlot slot, Lsn end) =>
-        view.State.Feeds?.Contains(slot.Name) == true && SlotRules.GivesUp(view.Memory.Disks.Data, slot.Active, slot.KeptFrom, end)
-        && view.Memory.Slots.Watch.IdleMs(slot.Name, view.NowMs) >= view.State.Settings.TtlMs;
+    private static bool IsGivenUp(NodeView view, ReplicationSlot slot, Lsn end)
+    {
+        // The drop would not free the WAL that waits for the archive.
+        if (view.Server is PrimaryServer && ArchiveState.Of(view.State)?.RetainedUntil() is { } unarchived && unarchived < end) end = unarchived;
+        return view.State.Feeds?.Contains(slot.Name) == true
+            && SlotRules.GivesUp(view.Memory.Disks.Data, view.Observed.Postgres.SegmentBytes, slot.Active, slot.KeptFrom, end)
+            && view.Memory.Slots.Watch.IdleMs(slot.Name, view.NowMs) >= view.State.Settings.TtlMs;
+    }
 
     private static bool MayAct(NodeObservation world) =>
         world.StateIsCurrent && world.State.Leadership is Led { Lease.Holder: var leader } && leader == world.Self;

@@ -82,7 +82,7 @@ public static class SlotPlan
         at = Lsn.Max(at, want.Reached ?? at);
         bool isAway = want is { Owner: SlotOwner.Member, Member: { } member }
             && view.State.Members[member] is not { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
-        return isAway && SlotRules.GivesUp(disk, false, at, EndOf(view)) ? null : at;
+        return isAway && SlotRules.GivesUp(disk, view.Observed.Postgres.SegmentBytes, false, at, EndOf(view)) ? null : at;
     }
 
     private static SortedDictionary<string, Wanted> WantedBy(NodeView view)
@@ -199,7 +199,8 @@ public static class SlotPlan
         // has.
         if (want is { Owner: SlotOwner.Permanent, IsUsedHere: false } && !(Later(want.Reached, PositionIn(view.Memory.Slots.Consumed, name)) >= at)
             && !view.Memory.Slots.Watch.WasReached(name, at)) return Do(SlotStep.Keep, SlotRule.Unready);
-        return want.Owner == SlotOwner.Member && SlotRules.GivesUp(view.Memory.Disks.Data, slot.Active, at, end)
+        return want.Owner == SlotOwner.Member
+            && SlotRules.GivesUp(view.Memory.Disks.Data, view.Observed.Postgres.SegmentBytes, slot.Active, at, end)
             ? Do(SlotStep.Advance, SlotRule.GivenUp) with { Position = end }
             : Do(SlotStep.Keep, SlotRule.Needed);
     }

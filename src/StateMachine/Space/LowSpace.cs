@@ -1,6 +1,7 @@
 using System.Numerics;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -12,15 +13,13 @@ namespace Patroni.Raft.StateMachine.Space;
 /// <param name="Slot">The slot that retains the WAL; null for the archive.</param>
 public sealed record LowSpace(long FreeBytes, long RetainedBytes, string? Slot)
 {
-    /// <summary>A working archiver or consumer is often behind by fewer segments than this.</summary>
-    internal const int NotableSegments = 4;
-
     /// <summary>Null while there is enough space. Retained WAL counts as soon as it has taken half of the space that it can take.</summary>
     public static LowSpace? Of(NodeObservation world, DiskHealth disk)
     {
         if (disk is not { Volumes: var (wal, data), State: DiskState.Healthy or DiskState.Full } || world.Data is not PresentData) return null;
         (long bytes, string? slot) = Retention(world);
-        if (bytes >= (long)NotableSegments * world.Postgres.SegmentBytes && (wal.IsLow || bytes > wal.FreeBytes)) return new(wal.FreeBytes, bytes, slot);
+        if (bytes >= (long)SlotRules.NotableSegments * world.Postgres.SegmentBytes && (wal.IsLow || bytes > wal.FreeBytes))
+            return new(wal.FreeBytes, bytes, slot);
         return data.IsLow ? new(data.FreeBytes, 0, null) : wal.IsLow || disk.State == DiskState.Full ? new(disk.FreeBytes, 0, null) : null;
     }
 

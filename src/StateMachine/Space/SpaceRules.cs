@@ -54,11 +54,11 @@ public static class SpaceRules
         || (IsWalFull(view) && view.Observed.Directory.StoredWal is { HasRecycled: true })
         || (IsWalFull(view) && SlotPlan.OfStored(view).Any(duty => duty.WhyNotDropped is null && SlotPlan.NeededFrom(view, duty.Present!) is { } from
             && !view.Observed.Slots.All.Any(slot => slot.Name == duty.Name && slot.Active)
-            && Lsn.Lag(from, LowSpace.EndOfWal(view.Observed)) >= (long)LowSpace.NotableSegments * view.Observed.Postgres.SegmentBytes));
+            && Lsn.Lag(from, LowSpace.EndOfWal(view.Observed)) >= (long)SlotRules.NotableSegments * view.Observed.Postgres.SegmentBytes));
 
     /// <summary>Whether the WAL volume is full, and the agent has WAL to archive.</summary>
     internal static bool AwaitsArchive(NodeView view) =>
-        IsWalFull(view) && ArchiveState.Of(view.State) is not null && LowSpace.UnarchivedFiles(view.Observed) >= LowSpace.NotableSegments;
+        IsWalFull(view) && ArchiveState.Of(view.State) is not null && LowSpace.UnarchivedFiles(view.Observed) >= SlotRules.NotableSegments;
 
     /// <summary>
     /// Whether a standby fails logins because the volume of its data and WAL is full. The first login after a start
@@ -131,6 +131,6 @@ public static class SpaceRules
     {
         long segmentBytes = view.Observed.Postgres.SegmentBytes;
         return view is { IsBusy: false, Server: PrimaryServer or StandbyServer } && (low.RetainedBytes > 0 || free < TightSegments * segmentBytes)
-            && Lsn.Lag(redo, LowSpace.EndOfWal(view.Observed)) > Math.Max(free, LowSpace.NotableSegments * segmentBytes);
+            && Lsn.Lag(redo, LowSpace.EndOfWal(view.Observed)) > Math.Max(free, SlotRules.NotableSegments * segmentBytes);
     }
 }

@@ -346,6 +346,8 @@ public sealed class FeedSlotTests
         Assert.Equal("Drop GivenUp", Feed(view));
         Assert.Equal(SlotFate.GivenUp, SlotPlan.Of(view).Single(static duty => duty.Name == "feed").Fate);
         Assert.Equal("Keep Needed", Feed(view.WithDisks(DiskView.Healthy)));
+        var unarchived = new ArchiveState(view.State.SystemIdentifier, 1000, new(1), [new(new(new(1), 1, SegmentRange.OpenEnd), view.Self, false)], [], 1);
+        Assert.Equal("Keep Needed", Feed(view.WithState(view.State with { Archive = unarchived })));
         Assert.Equal("Keep Needed", Feed(view.WithSlots([greedy with { Active = true }])));
         Assert.Equal("Keep Copy",
             Feed(View(cluster, "b", greedy with { IsSynced = true }).WithDisks(Full).WithSlotWatch(view.Memory.Slots.Watch).WithNowMs(view.NowMs)));
