@@ -55,7 +55,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException("--backup needs the repository of 'backup setup'. With another tool, use --backup-before.", 2);
         var method = repository?.RestoreMethodFor("restore") ?? Method(name);
         RestoreSite site = await AskPostgresAsync(() => copy.SurveyAsync(cancellation));
-        if (RestoreRules.WhyNotBegun(site, method.Name, method.MapTablespaces) is { } refusal)
+        if (RestoreRules.WhyNotBegun(site, method.Name, method.MapTablespaces, method.NoParams) is { } refusal)
         {
             throw new CliException(refusal);
         }

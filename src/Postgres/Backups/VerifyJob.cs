@@ -27,7 +27,8 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
         job.Begin("checking the repository and the free space");
         IReadOnlyList<StoredBackup> stored = await RequireRepositoryAsync();
         var copy = new RestoredCopy(settings, CreateScratch(backup)) { Limit = job.LimitOf("the restore") };
-        if (RestoreRules.WhyNotBegun(await copy.SurveyAsync(cancellation), method.Name, method.MapTablespaces) is { } refusal) throw new IOException(refusal);
+        if (RestoreRules.WhyNotBegun(await copy.SurveyAsync(cancellation), method.Name, method.MapTablespaces, method.NoParams) is { } refusal)
+            throw new IOException(refusal);
         (RecoveryPlan? plan, string? problem) = await copy.PlanAsync(
             RecoveryTarget.AtPosition(run.Target), ArchivedWal.TimelineOf(run.Segment), new Dictionary<TimelineId, DateTimeOffset>(), cancellation);
         if (plan is null) throw new IOException(problem);

@@ -36,8 +36,12 @@ public static class RestoreRules
     /// <param name="site">The place.</param>
     /// <param name="method">The section below <c>bootstrap</c> whose command restores.</param>
     /// <param name="mapsTablespaces">Whether that command puts tablespaces where it is told.</param>
-    public static string? WhyNotBegun(RestoreSite site, string method, bool mapsTablespaces)
+    /// <param name="noParams">Whether that command is not told which directory to fill.</param>
+    public static string? WhyNotBegun(RestoreSite site, string method, bool mapsTablespaces, bool noParams)
     {
+        if (noParams)
+            return $"the command of bootstrap.{method} could overwrite the live data directory, because no_params hides the directory of the "
+                + $"copy from it; make the command restore into --datadir, and remove bootstrap.{method}.no_params (see docs/restore.md)";
         if (!site.Tablespaces.IsEmpty)
         {
             // Some tools write into the places that tablespaces had at the time of the backup, whatever is there now.

@@ -139,13 +139,17 @@ public sealed class RestoreRulesTests
     private static RestoreSite Site(string? obstacle = null, params string[] tablespaces) =>
         new([new("/data", 2000L << 20, 1000L << 20)], [.. tablespaces], obstacle) { ServerVersion = 150018 };
 
+    [Fact]
+    public void A_command_that_does_not_learn_the_directory_of_the_copy_is_refused() =>
+        Assert.Contains("bootstrap.mine.no_params", RestoreRules.WhyNotBegun(Site(null), "mine", mapsTablespaces: true, noParams: true));
+
     [Theory]
     [InlineData(2000, 1000, null, null)]
     [InlineData(1500, 1000, null, "1500 MiB is free")]
     [InlineData(2000, 1000, "/data is a mount point", "because /data is a mount point")]
     public void Nothing_is_restored_where_it_would_harm_what_runs(long freeMiB, long dataMiB, string? obstacle, string? reason)
     {
-        string? why = RestoreRules.WhyNotBegun(Site(obstacle) with { Disks = [new("/data", freeMiB << 20, dataMiB << 20)] }, "mine", false);
+        string? why = RestoreRules.WhyNotBegun(Site(obstacle) with { Disks = [new("/data", freeMiB << 20, dataMiB << 20)] }, "mine", false, false);
         if (reason is null) Assert.Null(why);
         else Assert.Contains(reason, why);
     }
@@ -161,7 +165,7 @@ public sealed class RestoreRulesTests
     [InlineData(true, 140000, null)]
     public void Tablespaces_are_restored_where_nothing_writes_into_those_in_use(bool isMapped, int version, string? reason)
     {
-        string? why = RestoreRules.WhyNotBegun(Site(null, "/fast/space") with { ServerVersion = version }, "mine", isMapped);
+        string? why = RestoreRules.WhyNotBegun(Site(null, "/fast/space") with { ServerVersion = version }, "mine", isMapped, false);
         if (reason is null) Assert.Null(why);
         else Assert.Contains(reason, why);
     }
@@ -170,6 +174,6 @@ public sealed class RestoreRulesTests
     public void Every_disk_that_gets_a_part_has_room_for_it()
     {
         RestoreSite site = Site(null, "/fast/space") with { Disks = [new("/data", 9000L << 20, 1000L << 20), new("/fast/space", 1000L << 20, 900L << 20)] };
-        Assert.Contains("1000 MiB is free on the disk of /fast/space", RestoreRules.WhyNotBegun(site, "mine", true));
+        Assert.Contains("1000 MiB is free on the disk of /fast/space", RestoreRules.WhyNotBegun(site, "mine", true, false));
     }
 }
