@@ -76,6 +76,7 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
         Name = Program,
         Command = $"/bin/sh {Quote(RestoreScript)}",
         MapTablespaces = true,
+        IsRepeatable = true,
         Options = [new("spool", $"{Home}/{purpose}-spool")],
         RecoveryConf = ServerParameters.None.Add("restore_command", RestoreCommandFor(purpose)),
     };

@@ -269,6 +269,8 @@ public sealed record CustomBootstrap
     public bool KeepExistingRecoveryConf { get; init; }
     /// <summary>Put tablespaces below the directory of <c>--tablespaces</c>, when that is given.</summary>
     public bool MapTablespaces { get; init; }
+    /// <summary>The command is known to copy from a backup into empty directories, so that its result is never the only copy.</summary>
+    public bool IsRepeatable { get; init; }
     /// <summary>Recovery settings to start with.</summary>
     public ImmutableSortedDictionary<string, string> RecoveryConf { get; init; } = ServerParameters.None;
     /// <summary>Further options, passed as --name=value.</summary>

@@ -104,7 +104,7 @@ public static partial class AttachedDirectories
         // Of a directory that a tool is to fill nothing is known yet (Claim).
         Clear(settings, static directory => directory.Proof == 0);
         string stamp = FailedDirectories.Stamp();
-        MoveAway(settings, $"{settings.DataDir.TrimEnd('/')}{FailedSuffix}{stamp}", stamp, static directory => directory.Proof != 0);
+        MoveAway(settings, $"{settings.DataDir.TrimEnd('/')}{FailedSuffix}{stamp}", stamp, isCustom: false, static directory => directory.Proof != 0);
     }
 
     private static void Clear(PostgresSettings settings, Func<AttachedDirectory, bool> isMeant)
@@ -127,20 +127,22 @@ public static partial class AttachedDirectories
     /// Moves them away, to lie beside a data directory that was moved to <paramref name="movedData"/>, and lets its links point to where they are now.
     /// </summary>
     /// <exception cref="IOException">One holds what is not provably this node's, or cannot be moved.</exception>
-    internal static void MoveAway(PostgresSettings settings, string movedData, string stamp) => MoveAway(settings, movedData, stamp, static _ => true);
+    internal static void MoveAway(PostgresSettings settings, string movedData, string stamp, bool isCustom) =>
+        MoveAway(settings, movedData, stamp, isCustom, static _ => true);
 
-    private static void MoveAway(PostgresSettings settings, string movedData, string stamp, Func<AttachedDirectory, bool> isMeant)
+    private static void MoveAway(PostgresSettings settings, string movedData, string stamp, bool isCustom, Func<AttachedDirectory, bool> isMeant)
     {
         var links = Links(movedData).ToArray();
         foreach (AttachedDirectory directory in Known(settings, movedData).Where(isMeant)
             .Where(static d => Directory.Exists(d.Path) && !IsMissingOrEmpty(d.Path)))
         {
             string target = $"{directory.Path.TrimEnd('/')}{FailedSuffix}{stamp}";
-            bool linked = links.Any(link => link.Target == directory.Path);
+            // A user's method may have linked a tablespace that existed before, and of which there is no other copy.
+            bool isDisposable = links.Any(link => link.Target == directory.Path) && (!isCustom || settings.CustomBootstrap is { IsRepeatable: true });
             if (directory.IsWal)
             {
                 Require(directory);
-                FailedDirectories.Mark(directory.Path, isCustom: false);
+                FailedDirectories.Mark(directory.Path, isCustom);
                 if (!TryRename(directory.Path, target))
                 {
                     // Where no data were moved it is made here, and needs a mark as they have: else nobody ever removes it. The first one may hold most of it,
@@ -158,7 +160,7 @@ public static partial class AttachedDirectories
                     FailedDirectories.Prune(settings.DataDir, settings.DataDir);
                 }
             }
-            else if (!MoveVersions(directory, target, deletable: linked))
+            else if (!MoveVersions(settings, directory, target, isCustom, isDisposable))
             {
                 continue;
             }
@@ -279,10 +281,10 @@ public static partial class AttachedDirectories
     }
 
     /// <summary>
-    /// Whether anything of a tablespace was moved. Its location itself often cannot be: what a failed initialization made there is then deleted, and nothing
-    /// else is.
+    /// Whether anything of a tablespace was moved. That is impossible from a mount point, where only a disposable tablespace is deleted
+    /// instead.
     /// </summary>
-    private static bool MoveVersions(AttachedDirectory tablespace, string target, bool deletable)
+    private static bool MoveVersions(PostgresSettings settings, AttachedDirectory tablespace, string target, bool isCustom, bool isDisposable)
     {
         bool moved = false;
         foreach (string version in Versions(tablespace))
@@ -290,7 +292,7 @@ public static partial class AttachedDirectories
             try
             {
                 Directory.CreateDirectory(target, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-                FailedDirectories.Mark(target, isCustom: false);
+                FailedDirectories.Mark(target, isCustom);
                 Directory.Move(version, Path.Combine(target, Path.GetFileName(version)));
                 moved = true;
             }
@@ -302,9 +304,14 @@ public static partial class AttachedDirectories
                     File.Delete(Path.Combine(target, FailedDirectories.MarkName));
                     Directory.Delete(target);
                 }
-                if (!deletable)
+                if (!isDisposable)
+                {
+                    // The record keeps the next attempt from running the method on these files.
+                    Write(settings, [.. Read(settings).Where(known => known.Path != tablespace.Path),
+                        tablespace with { Proof = Inode(tablespace.Path, tablespace.Major) }]);
                     throw new IOException($"{version} belongs to a previous data directory and cannot be moved to "
                         + $"{target} ({ErrorText.Of(e)}); move it elsewhere", e);
+                }
                 Directory.Delete(version, recursive: true);
             }
         }

@@ -217,16 +217,16 @@ public static class DataDirectory
         DirectoryWork.Abandon(settings.StateDirectory);
         FailedDirectories.Prune(settings.DataDir, settings.DataDir);
         // Dying here leaves them to the next attempt, which finds them in the record.
-        return (target, MoveAttached(settings, target, stamp));
+        return (target, MoveAttached(settings, target, stamp, custom));
     }
 
     /// <summary>Moves away what belonged to a data directory that is gone; returns what went wrong.</summary>
-    internal static string? MoveAttached(PostgresSettings settings, string? movedData = null, string? stamp = null)
+    internal static string? MoveAttached(PostgresSettings settings, string? movedData = null, string? stamp = null, bool isCustom = false)
     {
         stamp ??= FailedDirectories.Stamp();
         try
         {
-            AttachedDirectories.MoveAway(settings, movedData ?? $"{settings.DataDir.TrimEnd('/')}{AttachedDirectories.FailedSuffix}{stamp}", stamp);
+            AttachedDirectories.MoveAway(settings, movedData ?? $"{settings.DataDir.TrimEnd('/')}{AttachedDirectories.FailedSuffix}{stamp}", stamp, isCustom);
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

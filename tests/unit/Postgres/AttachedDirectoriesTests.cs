@@ -234,14 +234,34 @@ public sealed class AttachedDirectoriesTests : IDisposable
         string first = "";
         for (int i = 0; i < 5; i++)
         {
-            Directory.CreateDirectory(settings.DataDir);
-            File.WriteAllText(Path.Combine(settings.DataDir, "PG_VERSION"), "15\n");
+            Make();
             DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Initialize, settings.DataDir, "restore");
             string moved = DataDirectory.MoveAway(settings, Proof).MovedTo!;
             if (i == 0) first = moved;
         }
-        Assert.True(Directory.Exists(first));
+        Assert.True(File.Exists(Path.Combine(first, "pg_wal", "000000010000000000000001")));
+        Assert.True(Directory.Exists(Path.Combine(first, "pg_tblspc", "16384", "PG_15_202209061")));
         Assert.Equal(3, Directory.EnumerateDirectories(root, "data.failed-*").Count());
+    }
+
+    [Theory]
+    [InlineData("initdb", false, false)]
+    [InlineData("pgbackrest", true, false)]
+    [InlineData("mine", false, true)]
+    public void A_tablespace_that_cannot_be_moved_is_kept_if_it_may_be_the_only_copy(string method, bool isRepeatable, bool isKept)
+    {
+        Make();
+        // No user can move this tablespace, because the name with the suffix is too long.
+        string location = Path.Combine(root, new string('x', 250)), version = Path.Combine(location, "PG_15_202209061");
+        Directory.CreateDirectory(version);
+        File.CreateSymbolicLink(Path.Combine(settings.DataDir, "pg_tblspc", "16385"), location);
+        DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Initialize, settings.DataDir, method);
+        var custom = new CustomBootstrap { Name = method, Command = "", IsRepeatable = isRepeatable };
+
+        string? error = DataDirectory.MoveAway(settings with { CustomBootstrap = custom }, Proof).Error;
+
+        Assert.Equal((isKept, isKept), (error is not null, DataDirectory.MoveAttached(settings) is not null));
+        Assert.Equal(isKept, Directory.Exists(version));
     }
 
     [Fact]
