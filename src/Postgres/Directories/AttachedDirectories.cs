@@ -90,27 +90,33 @@ public static partial class AttachedDirectories
         foreach (AttachedDirectory directory in Known(settings, settings.DataDir).Where(static d => d.IsWal && Directory.Exists(d.Path))) Require(directory);
     }
 
-    /// <summary>Clears them, because their data directory is cleared.</summary>
-    /// <exception cref="IOException">One holds what is not provably this node's: nothing was touched.</exception>
-    internal static void Clear(PostgresSettings settings) => Clear(settings, static _ => true);
-
     /// <summary>
-    /// Makes room where the data directory is missing or empty, and not by our doing: somebody may have moved it away to keep it, or its disk is not mounted.
-    /// What a tool left that did not come to its end is cleared; what belonged to whole data is moved away.
+    /// Refuses to reuse the directories of complete data whose data directory is missing or empty. An operator may have
+    /// moved that directory to keep it, or its disk is not mounted. Its links would then lead to the new server's files.
     /// </summary>
-    /// <exception cref="IOException">One holds what is not provably this node's, or cannot be moved.</exception>
-    internal static void Vacate(PostgresSettings settings)
+    /// <exception cref="IOException">A directory still has WAL or a tablespace of that data.</exception>
+    internal static void RequireAbandoned(PostgresSettings settings)
     {
-        // Of a directory that a tool is to fill nothing is known yet (Claim).
-        Clear(settings, static directory => directory.Proof == 0);
-        string stamp = FailedDirectories.Stamp();
-        MoveAway(settings, $"{settings.DataDir.TrimEnd('/')}{FailedSuffix}{stamp}", stamp, isCustom: false, static directory => directory.Proof != 0);
+        // A directory without a proof holds only what an unfinished tool has written.
+        string[] used = [.. Read(settings).Where(static directory => directory.Proof != 0 && Directory.Exists(directory.Path))
+            .SelectMany(static directory => !directory.IsWal ? Versions(directory) : HasWal(directory.Path) ? [directory.Path] : [])];
+        if (used.Length == 0) return;
+        // The files of another server must not be offered for deletion.
+        Check(settings);
+        throw new IOException($"{settings.DataDir} is missing or empty, but its WAL or tablespaces are still in {string.Join(", ", used)}. "
+            + "Mount the data directory if it is not mounted, or delete those files if you do not need the old data. "
+            + "To keep the old data, move those files, and point its links pg_wal and pg_tblspc/* to the new places");
+
+        static bool HasWal(string path) => Directory.EnumerateFiles(path, "*", new EnumerationOptions { RecurseSubdirectories = true })
+            .Any(static file => WalName().IsMatch(Path.GetFileName(file)));
     }
 
-    private static void Clear(PostgresSettings settings, Func<AttachedDirectory, bool> isMeant)
+    /// <summary>Clears them, because their data directory is cleared.</summary>
+    /// <exception cref="IOException">One holds what is not provably this node's: nothing was touched.</exception>
+    internal static void Clear(PostgresSettings settings)
     {
         Check(settings);
-        foreach (AttachedDirectory directory in Known(settings, settings.DataDir).Where(isMeant).Where(static d => Directory.Exists(d.Path)))
+        foreach (AttachedDirectory directory in Known(settings, settings.DataDir).Where(static d => Directory.Exists(d.Path)))
         {
             if (directory.IsWal)
             {
@@ -127,14 +133,10 @@ public static partial class AttachedDirectories
     /// Moves them away, to lie beside a data directory that was moved to <paramref name="movedData"/>, and lets its links point to where they are now.
     /// </summary>
     /// <exception cref="IOException">One holds what is not provably this node's, or cannot be moved.</exception>
-    internal static void MoveAway(PostgresSettings settings, string movedData, string stamp, bool isCustom) =>
-        MoveAway(settings, movedData, stamp, isCustom, static _ => true);
-
-    private static void MoveAway(PostgresSettings settings, string movedData, string stamp, bool isCustom, Func<AttachedDirectory, bool> isMeant)
+    internal static void MoveAway(PostgresSettings settings, string movedData, string stamp, bool isCustom)
     {
         var links = Links(movedData).ToArray();
-        foreach (AttachedDirectory directory in Known(settings, movedData).Where(isMeant)
-            .Where(static d => Directory.Exists(d.Path) && !IsMissingOrEmpty(d.Path)))
+        foreach (AttachedDirectory directory in Known(settings, movedData).Where(static d => Directory.Exists(d.Path) && !IsMissingOrEmpty(d.Path)))
         {
             string target = $"{directory.Path.TrimEnd('/')}{FailedSuffix}{stamp}";
             // A user's method may have linked a tablespace that existed before, and of which there is no other copy.

@@ -220,12 +220,13 @@ public static class DataDirectory
         return (target, MoveAttached(settings, target, stamp, custom));
     }
 
-    /// <summary>Moves away what belonged to a data directory that is gone; returns what went wrong.</summary>
+    /// <summary>Moves away what belonged to a failed bootstrap; returns what went wrong.</summary>
     internal static string? MoveAttached(PostgresSettings settings, string? movedData = null, string? stamp = null, bool isCustom = false)
     {
         stamp ??= FailedDirectories.Stamp();
         try
         {
+            if (movedData is null) AttachedDirectories.RequireAbandoned(settings);
             AttachedDirectories.MoveAway(settings, movedData ?? $"{settings.DataDir.TrimEnd('/')}{AttachedDirectories.FailedSuffix}{stamp}", stamp, isCustom);
             return null;
         }
@@ -239,7 +240,7 @@ public static class DataDirectory
     /// Deletes everything in the data directory, and what is attached to it: its WAL directory and tablespaces. The directory itself stays, unless a
     /// custom replica method may want to create it.
     /// A mark says "half cloned" until it is empty, so that an interrupted wipe is not taken for a cluster. Where the data are gone already, what was
-    /// attached to them is moved away instead.
+    /// attached to them is a refusal.
     /// </summary>
     /// <param name="settings">Whose.</param>
     /// <param name="proof">That nothing of the instance runs.</param>
@@ -266,7 +267,8 @@ public static class DataDirectory
         proof.Require(settings.DataDir);
         if (!Directory.Exists(settings.DataDir) || !Directory.EnumerateFileSystemEntries(settings.DataDir).Any())
         {
-            AttachedDirectories.Vacate(settings);
+            AttachedDirectories.RequireAbandoned(settings);
+            AttachedDirectories.Clear(settings);
             DirectoryWork.Abandon(settings.StateDirectory);
             return;
         }

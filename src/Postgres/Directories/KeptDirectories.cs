@@ -88,7 +88,7 @@ public static class KeptDirectories
     private static (string Link, string Place)[] Attached(string data) =>
         [.. AttachedDirectories.Links(data).Select(static link => (link.Link, Real(link.Target)))];
 
-    /// <summary>The data directory comes first: if the agent dies after that rename, the other directories are moved away before the clone.</summary>
+    /// <summary>The data directory comes first: if the agent dies after that rename, the clone waits until the others are moved too.</summary>
     private static string[] Places(string data) =>
         [data, .. Attached(data).Select(static link => link.Place).Where(place => !place.StartsWith(data + "/", StringComparison.Ordinal))];
 

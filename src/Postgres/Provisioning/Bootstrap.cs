@@ -75,7 +75,6 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         string? failure;
         try
         {
-            // What belonged to data that are gone. Somebody may miss it: it is kept.
             if (DataDirectory.MoveAttached(settings) is { } attached) return new BootstrapResult.Failed($"cannot bootstrap: {attached}", null);
             DataDirectory.Prepare(settings.DataDir, forUserCommand: settings.CustomBootstrap is not null);
             if (settings.CustomBootstrap is null && settings.InitdbOptions.FirstOrDefault(static o => o.Name is "waldir" or "xlogdir")?.Value is { } wal)

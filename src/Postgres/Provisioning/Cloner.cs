@@ -86,6 +86,8 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         string passFile = Path.Combine(settings.StateDirectory, "clone-pgpass");
         try
         {
+            // Also for a method with keep_data, for which nothing is cleared.
+            if (!holdsData) AttachedDirectories.RequireAbandoned(settings);
             if (request.SlotHolder is { } holder && await CloneSlot.ReserveAsync(holder, settings, cancellation) is { } error)
                 LogNoSlot(error);
             foreach (ReplicaMethod method in Methods(request))

@@ -45,7 +45,7 @@ public sealed class RepairTests
     }
 
     [Fact]
-    public async Task A_replica_with_a_wal_directory_is_cloned_anew_after_its_data_directory_was_emptied()
+    public async Task A_saved_data_directory_keeps_its_wal_directory_until_the_operator_frees_it_for_a_clone()
     {
         await using var cluster = new TestCluster(ClusterOptions.Calm with { DataNodes = 2 });
         foreach (TestNode node in cluster.Nodes)
@@ -58,13 +58,16 @@ public sealed class RepairTests
             TestNode replica = await cluster.ReplicaAsync();
             string wal = Path.Combine(replica.Directory, "wal");
             replica.Crash();
-            foreach (string entry in Directory.EnumerateFileSystemEntries(replica.DataDirectory))
-            {
-                if (Directory.Exists(entry) && new FileInfo(entry).LinkTarget is null) Directory.Delete(entry, recursive: true);
-                else File.Delete(entry);
-            }
-            Assert.NotEmpty(Directory.EnumerateFiles(wal));
+            string saved = replica.DataDirectory + ".saved";
+            Directory.Move(replica.DataDirectory, saved);
+            string own = Path.Combine(wal, "00000063.history");
+            File.WriteAllText(own, "");
+
             replica.Start();
+            await Wait.UntilAsync("the refusal in GET /cluster", async () => (await replica.GetAsync("/cluster")).Body.Contains(wal, StringComparison.Ordinal));
+            Assert.True(File.Exists(Path.Combine(saved, "pg_wal", Path.GetFileName(own))));
+
+            Directory.Move(wal, wal + ".saved");
             await cluster.WholeAsync();
             Assert.Equal(wal, new FileInfo(Path.Combine(replica.DataDirectory, "pg_wal")).LinkTarget);
         });

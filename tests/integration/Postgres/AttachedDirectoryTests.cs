@@ -42,8 +42,9 @@ public sealed class AttachedDirectoryTests
         Assert.NotEmpty(Directory.EnumerateFiles(Path.Combine(moved, "pg_wal")));
 
         Assert.IsType<BootstrapResult.Done>(await a.Bootstrap.RunAsync());
-        // The data directory emptied by hand: what it leaves behind is kept, and out of the way.
         Directory.Delete(a.Settings.DataDir, recursive: true);
+        Assert.Contains(WalOf(a), Assert.IsType<BootstrapResult.Failed>(await a.Bootstrap.RunAsync()).Reason);
+        Directory.Delete(WalOf(a), recursive: true);
         BootstrapResult again = await a.Bootstrap.RunAsync();
         Assert.True(again is BootstrapResult.Done, again.ToString());
         Assert.Equal(WalOf(a), new FileInfo(Path.Combine(a.Settings.DataDir, "pg_wal")).LinkTarget);
@@ -59,6 +60,8 @@ public sealed class AttachedDirectoryTests
         await b.StopAsync();
         Assert.NotEmpty(Directory.EnumerateFiles(WalOf(b)));
         Directory.Delete(b.Settings.DataDir, recursive: true);
+        Assert.Contains(WalOf(b), Assert.IsType<CloneResult.Failed>(await CloneAsync(b, a)).Reason);
+        Array.ForEach(Directory.GetFiles(WalOf(b)), File.Delete);
         CloneResult again = await CloneAsync(b, a);
         Assert.True(again is CloneResult.Done, again.ToString());
         DataDirectory.Wipe(b.Settings, b.Controller.VerifyStopped()!, Permits.Remove);
@@ -82,7 +85,7 @@ public sealed class AttachedDirectoryTests
         Assert.Contains(WalOf(b), failed.Reason);
         Assert.Contains("mine", failed.Reason);
         Assert.Equal(files, Directory.EnumerateFileSystemEntries(WalOf(b)).Count());
-        File.Delete(mine);
+        Array.ForEach(Directory.GetFiles(WalOf(b)), File.Delete);
         Assert.IsType<CloneResult.Done>(await CloneAsync(b, a));
     }
 
@@ -116,6 +119,8 @@ public sealed class AttachedDirectoryTests
         await b.UntilAsync(s => s.Receiver is { IsStreaming: true });
         await b.StopAsync();
         Directory.Delete(b.Settings.DataDir, recursive: true);
+        Assert.Contains(target, Assert.IsType<CloneResult.Failed>(await again.RunAsync(new(a.AsSource(), b.Controller.VerifyStopped()!))).Reason);
+        Directory.Delete(Directory.GetDirectories(target).Single(), recursive: true);
         result = await again.RunAsync(new(a.AsSource(), b.Controller.VerifyStopped()!));
         Assert.True(result is CloneResult.Done, result.ToString());
         // The primary's own was in nobody's way.

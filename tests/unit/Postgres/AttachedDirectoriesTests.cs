@@ -125,17 +125,19 @@ public sealed class AttachedDirectoriesTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void They_are_moved_away_where_the_data_are_gone_already(bool isMountPoint)
+    public void They_are_not_reused_where_the_data_are_gone_already(bool isMountPoint)
     {
         Make();
         AttachedDirectories.Learn(settings, System, 15);
         Directory.Move(settings.DataDir, settings.DataDir + ".old");
         if (isMountPoint) Directory.CreateDirectory(settings.DataDir);
-        DataDirectory.Wipe(settings, Proof, Permits.Remove);
-        Assert.False(Directory.Exists(Wal));
-        Assert.Equal(["PG_14_202107181"], Directory.EnumerateFileSystemEntries(Space).Select(Path.GetFileName));
-        Assert.True(File.Exists(Path.Combine(Assert.Single(Directory.EnumerateDirectories(root, "wal.failed-*")), "000000010000000000000001")));
-        Assert.True(Directory.Exists(Path.Combine(Assert.Single(Directory.EnumerateDirectories(root, "space.failed-*")), "PG_15_202209061", "5")));
+
+        string refusal = Assert.Throws<IOException>(() => DataDirectory.Wipe(settings, Proof, Permits.Remove)).Message;
+
+        Assert.Contains($"{Space}/PG_15_202209061, {Wal}", refusal);
+        Assert.Equal(refusal, DataDirectory.MoveAttached(settings));
+        Assert.True(File.Exists(Path.Combine(settings.DataDir + ".old", "pg_wal", "000000010000000000000001")));
+        Assert.True(Directory.Exists(Path.Combine(settings.DataDir + ".old", "pg_tblspc", "16384", "PG_15_202209061", "5")));
     }
 
     [Fact]
@@ -199,6 +201,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         Directory.CreateDirectory(version + ".new");
         Directory.Delete(version, recursive: true);
         Directory.Move(version + ".new", version);
+        Directory.Delete(Wal, recursive: true);
         DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.True(Directory.Exists(version));
     }
