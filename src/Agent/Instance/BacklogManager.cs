@@ -233,7 +233,6 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
             ProgressMs = progressMs,
             Failure = failure,
             BlocksAction = awaitsRoom,
-            Backup = now.Writing is null || now.Verify.IsEmpty ? null : backlog.NewestBackup(),
         };
     }
 

@@ -33,7 +33,8 @@ internal static class ArchiveVerb
                     : "A recovery from an older backup may end at the gap. 'patroni-raft list' shows the errors of archive_command.\n"
                         + "If the archive is unavailable, repair it. The members then archive the files that they have.\n"
                         + "If the archive has an incomplete copy of a file, remove that copy. If only a stopped member has the files, start it.\n"
-                        + "If the files are lost, take a new base backup. If the archive has them complete, use --dismiss-gaps.");
+                        + "If the files are lost, run 'patroni-raft backup now --full', or take a backup with your own tool and use --dismiss-gaps.\n"
+                        + "If the archive has the files complete, use --dismiss-gaps.");
                 return hasGaps ? 1 : 0;
             }
             if (!parsed.GetValue(force))

@@ -117,12 +117,6 @@ public sealed class ArchiveStatus(string dataDir)
         return new(new SegmentRange(timeline, waiting.Contains(0) ? 1 : 0, end));
     }
 
-    /// <summary>The first segment of the newest base backup that is no clone. PostgreSQL keeps the history file of the last backup.</summary>
-    internal SegmentRange? NewestBackup(int segmentBytes) => Directory.EnumerateFiles(wal, new string('?', 24) + ".*.backup")
-        .Where(static path => DurableFile.TryRead(path) is { } text && text.Contains("\nSTOP TIME: ", StringComparison.Ordinal)
-            && !text.Contains($"\nLABEL: {Cloner.Label}\n", StringComparison.Ordinal))
-        .Max(StringComparer.Ordinal) is { } newest ? SegmentRange.Parse(Path.GetFileName(newest).Split('.')[0], segmentBytes) : null;
-
     private IEnumerable<string> Marked(string suffix) => !Directory.Exists(directory) ? []
         : Directory.EnumerateFiles(directory, "*" + suffix).Select(static path => Path.GetFileNameWithoutExtension(path));
 }

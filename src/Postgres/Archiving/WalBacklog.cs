@@ -54,9 +54,6 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
     /// <summary>The files that were deleted from <c>pg_wal</c> before they were archived.</summary>
     public WalSet Deleted() => Read(DeletedFile);
 
-    /// <summary>The first segment of the newest base backup, or null.</summary>
-    public SegmentRange? NewestBackup() => status.NewestBackup(segmentBytes);
-
     /// <summary>Records how far the archiver of a stopped primary has come. A standby's marks no longer tell that.</summary>
     public void NoteArchiver(WalSet passed) => Note(KnownFile, Archived(passed), KnownRanges);
 

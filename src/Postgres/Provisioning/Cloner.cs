@@ -57,7 +57,7 @@ public abstract record CloneResult
 public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> logger)
 {
     /// <summary>Tells a clone from a backup that can be restored.</summary>
-    internal const string Label = "patroni-raft clone";
+    private const string Label = "patroni-raft clone";
 
     private static readonly ReplicaMethod BaseBackup = new() { Name = "basebackup" };
 

@@ -201,14 +201,15 @@ public static class BacklogRules
     private static ArchiveState AsPrimary(NodeView view, ArchiveState archive)
     {
         ArchiveObservation own = view.Observed.Archive;
-        if (own.Backup is { } backup) archive = archive.Settle(Abandoned(view.State, archive).Before(backup.Timeline, backup.First));
+        // Every recorded gap makes a full backup due. Any other backup may be a copy that was not kept.
+        if (view.State.Backups is { FullDue: null }) archive = archive.Settle(Abandoned(view.State, archive));
         archive = archive.Change(Orphaned(view.State, archive), wal => wal with { Owner = view.Self });
         // While the archive takes no file at all, a refusal says nothing about a single file.
         WalSet failed = own.Missing + (view.Observed.Postgres.ArchivingFails ? own.Refused & archive.Gaps() : own.Refused);
         return archive.Change(archive.Where(wal => wal.Owner == view.Self) & failed, static wal => wal with { Owner = null, IsGap = true });
     }
 
-    /// <summary>The gaps that a base backup ends. When an outage of the archive is over, the backup can finish before the backlogs do.</summary>
+    /// <summary>The gaps that a full backup ends. When an outage of the archive is over, the backup can finish before the backlogs do.</summary>
     private static WalSet Abandoned(ClusterState state, ArchiveState archive) =>
         HasFullMember(state)
             ? archive.Discarded()

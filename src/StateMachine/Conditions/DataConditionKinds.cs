@@ -16,7 +16,7 @@ internal static class DataConditionKinds
             "Fix the error in the PostgreSQL log before `pg_wal` fills the disk."),
         new("archive.gap", Severity.Critical, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "WAL files could not be archived. A recovery from an older backup may end there.",
-            "[Close the gap](backup.md#close-a-gap), or take a new base backup."),
+            "[Close the gap](backup.md#close-a-gap)."),
         new("archive.partial-restore", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "The standby's `restore_command` can deliver a partial WAL file. PostgreSQL then replaces WAL that the standby has confirmed.",
             "Restore only complete files: remove the fallback to `.partial` files, or `--partial` from `barman-wal-restore`."),

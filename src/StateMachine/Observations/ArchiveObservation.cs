@@ -34,8 +34,6 @@ public sealed record ArchiveObservation
     public bool BlocksAction { get; init; }
     /// <summary>Whether a rewind or a re-clone waits without a limit for a running <c>archive_command</c>.</summary>
     public bool AwaitsCall { get; init; }
-    /// <summary>The first segment of the newest base backup of this primary, apart from the agents' clones; or null.</summary>
-    public SegmentRange? Backup { get; init; }
 }
 
 /// <summary>A call of <c>restore_command</c> by which the agent asks whether the archive has a file.</summary>

@@ -40,7 +40,7 @@ public sealed record ArchiveState(ulong SystemIdentifier, int SegmentBytes, Time
     /// <summary>The gaps that an operator has ordered.</summary>
     public WalSet Discarded() => Where(static wal => wal.IsDiscarded);
 
-    /// <summary>Gives up files. They stay a gap until the next base backup.</summary>
+    /// <summary>Gives up files. They stay a gap until the next full backup.</summary>
     public ArchiveState Discard(WalSet files) => Change(files, static wal => wal with { Owner = null, IsGap = true, IsDiscarded = true });
 
     /// <summary>The files of earlier timelines that are still being archived.</summary>

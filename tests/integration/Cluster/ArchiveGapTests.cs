@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 
@@ -26,7 +27,7 @@ public sealed class ArchiveGapTests
     });
 
     [Fact]
-    public Task A_cut_file_is_a_gap_until_a_new_backup_and_blocks_no_later_wal() => GatedArchive.RunAsync(TwoCopies, restores: true, async (cluster, archive) =>
+    public Task A_cut_file_is_a_gap_until_dismissed_and_blocks_no_later_wal() => GatedArchive.RunAsync(TwoCopies, restores: true, async (cluster, archive) =>
     {
         TestNode old = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
         await archive.SettleAsync();
@@ -46,6 +47,14 @@ public sealed class ArchiveGapTests
             ["-D", "backup", "--checkpoint=fast", "--no-sync", "-d", $"host=127.0.0.1 port={standby.PostgresPort} user=replicator password=" +
                 cluster.Document["postgresql"]!["authentication"]!["replication"]!["password"]]);
         Assert.True(backup.ExitCode == 0, backup.ToString());
+        // A record that includes a later segment was made after the backup, which may be a copy for a test.
+        string later = (await GatedArchive.WriteAsync(standby, 1))[0];
+        await Wait.UntilAsync("the record of a later segment", async () =>
+            (await standby.GetAsync("/archive")).Json?["unarchived"] is JsonArray and [.., var current]
+            && string.CompareOrdinal((string?)current!["first"], later) > 0);
+        Assert.Contains(waiting[0], (await standby.GetAsync("/archive")).Body);
+
+        await cluster.CommandAsync("archive", "--dismiss-gaps", "--force");
         await GatedArchive.ReportsAsync(standby, "archive.gap", false);
         Assert.Equal(4096, archive.LengthOf(waiting[0]));
     });

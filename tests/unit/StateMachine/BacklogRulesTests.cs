@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Archiving;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
@@ -103,7 +104,8 @@ public sealed class BacklogRulesTests
     public void A_gap_is_closed_by_a_member_that_has_the_file_or_by_a_later_backup()
     {
         cluster.Silence("a");
-        ArchiveObservation lacking = new() { Missing = Files(1, 5, 6), Held = Files(1, 7, 8), Backup = SegmentRange.Of(new(1), 5) };
+        ArchiveObservation lacking = new() { Missing = Files(1, 5, 6), Held = Files(1, 7, 8) };
+        BackUp();
         Settle(() => Primary(B, 2, lacking));
         Assert.Equal(Files(1, 5, 6), Archive.Gaps());
 
@@ -112,7 +114,8 @@ public sealed class BacklogRulesTests
         Settle(() => Replica(C, new() { IsCollected = true, Archived = Files(1, 6, 6) }));
         Assert.Equal(Files(1, 5, 5), Archive.Gaps());
 
-        Settle(() => Primary(B, 2, lacking with { Backup = SegmentRange.Of(new(2), 10) }));
+        BackUp();
+        Settle(() => Primary(B, 2, lacking));
         Assert.Equal((default(WalSet), Files(1, 7, 8)), (Archive.Gaps(), Archive.Backlog()));
     }
 
@@ -173,10 +176,11 @@ public sealed class BacklogRulesTests
     [Fact]
     public void A_base_backup_does_not_delete_wal_that_a_member_can_still_archive()
     {
-        NodeView BackedUp() => Primary(B, 2, new() { Missing = Left, Backup = SegmentRange.Of(new(2), 12) });
+        NodeView BackedUp() => Primary(B, 2, new() { Missing = Left });
         cluster.Silence("a");
         Settle(() => Primary(B, 2, new() { Missing = Left }));
         ReportDiskTrouble(ProblemCodes.DiskLow);
+        BackUp();
         Settle(BackedUp);
         Assert.Equal(Left, Archive.Gaps());
 
@@ -200,7 +204,8 @@ public sealed class BacklogRulesTests
         Assert.Equal((files, files, default(WalSet)), (order.Discard, order.Drop & files, order.Keep));
         Assert.Equal(files, Archive.Where(static wal => wal is { IsGap: true, Owner: null }));
 
-        Settle(() => Primary(B, 2, new() { Backup = SegmentRange.Of(new(2), 12) }));
+        BackUp();
+        Settle(() => Primary(B, 2, new()));
         Assert.True(Archive.Gaps().IsEmpty);
     }
 
@@ -248,6 +253,13 @@ public sealed class BacklogRulesTests
 
     private void ReportDiskTrouble(string code, NodeName? node = null) => cluster.Accept(new TouchMember(node ?? A,
         cluster.State.Members[node ?? A].Report with { DiskTrouble = "trouble", Problems = ProblemList.Of(new MemberProblem(code, "trouble")) }));
+
+    private void BackUp()
+    {
+        cluster.Accept(new PatchConfig("""{"backup": {"repository": "/r#1"}}""", 0));
+        cluster.Accept(new RecordBackup(cluster.State.Backups!.Version, BackupRules.Start(cluster.State, BackupKind.Full, BackupCause.Operator)));
+        cluster.Accept(new RecordBackup(cluster.State.Backups!.Version, cluster.State.Backups.Open! with { Status = BackupStatus.Succeeded }));
+    }
 
     private WalSet OwnedBy(NodeName node) => Archive.Where(wal => wal.Owner == node) & Archive.Backlog();
 
