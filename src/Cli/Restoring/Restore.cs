@@ -67,10 +67,11 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, "
             + $"using {(repository is null ? "bootstrap." + method.Name : $"the backup {plan.Backups[0].Label} in {repository.Location}")}.");
         terminal.Output.WriteLine("PostgreSQL keeps running. The cluster does not change until you run 'restore --accept'.");
+        RestoreNote? former = copy.Note;
+        if (former is not null) terminal.Output.WriteLine($"The restore first deletes the copy as of {former.Target}, even if it fails later.");
         if (isCheck)
         {
             if (repository is null) terminal.Error.WriteLine($"Warning: The backups and the WAL of bootstrap.{method.Name} were not checked.");
-            if (copy.Note is { } present) terminal.Output.WriteLine($"The restore would replace the copy as of {present.Target}.");
             terminal.Output.WriteLine("The restore can start. Nothing has changed.");
             return;
         }
@@ -83,6 +84,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             interrupted.Cancel();
         });
         string? problem;
+        bool hasBegun = false;
         try
         {
             terminal.Output.WriteLine("Waiting for the current WAL to be archived ...");
@@ -99,6 +101,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
             plan = plan with { Archived = archived, BackupBefore = BackupBefore };
             terminal.Output.WriteLine("Restoring ...");
+            hasBegun = true;
             problem = await copy.MakeAsync(method, plan, line => terminal.Output.WriteLine("  " + line), interrupted.Token);
         }
         catch (OperationCanceledException)
@@ -112,13 +115,17 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
         if (problem is not null)
         {
+            // The copy and its log are still those of the former restore.
+            if (!hasBegun) throw new CliException($"{problem}. Nothing has changed");
+
             // The log is removed with the copy, and only the log has the messages of restore_command.
             if (File.Exists(copy.LogFile))
             {
                 terminal.Error.WriteLine($"The end of the recovery log:\n{DurableFile.Tail(copy.LogFile, LogTailBytes).TrimEnd()}");
             }
 
-            throw new CliException($"{problem}. Nothing has changed{(copy.Remove() is { } left ? $"; {left}" : "")}");
+            string effect = former is null ? "Nothing has changed" : $"The cluster has not changed, but the copy as of {former.Target} was deleted";
+            throw new CliException($"{problem}. {effect}{(copy.Remove() is { } left ? $"; {left}" : "")}");
         }
 
         await TellAsync(cancellation);

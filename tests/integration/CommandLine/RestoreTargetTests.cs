@@ -14,14 +14,17 @@ public sealed class RestoreTargetTests(RestoreTargetTests.Sites sites) : IClassF
     [Fact]
     public Task A_gap_in_the_archive_fails_the_restore_and_is_named() => sites.RunAsync(PgBackRest, async (site, primary) =>
     {
+        await site.MustAsync(primary, "patroni-raft restore --latest --force");
+        Assert.Contains("first deletes the copy", await site.MustAsync(primary, "! echo n | patroni-raft restore --latest"), StringComparison.Ordinal);
+        Assert.True(Directory.Exists(primary.DataDirectory + ".restored"));
         string segment = await ArchiveAsync(primary, "in the gap"), time = await MarkAsync(primary, "after the gap");
         string stored = Directory.GetFiles(Path.Combine(site.Etc, "..", "repository"), segment + "-*", SearchOption.AllDirectories).Single();
         string hidden = Path.Combine(site.Etc, "..", "hidden-segment");
         File.Move(stored, hidden);
         try
         {
-            foreach (string target in new[] { "--latest", $"--to '{time}'" })
-                Assert.Contains(segment, await site.MustAsync(primary, $"! patroni-raft restore {target} --force"), StringComparison.Ordinal);
+            foreach ((string target, string effect) in new[] { ("--latest", "was deleted"), ($"--to '{time}'", "Nothing has changed") })
+                Assert.Matches($"(?s){segment}.*{effect}", await site.MustAsync(primary, $"! patroni-raft restore {target} --force"));
             Assert.False(Directory.Exists(primary.DataDirectory + ".restored"));
         }
         finally
