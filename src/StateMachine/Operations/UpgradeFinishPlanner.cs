@@ -33,6 +33,7 @@ internal sealed class UpgradeFinishPlanner() : OperationPlanner<UpgradeFinishPar
             Warnings =
             [
                 upgrade.IsRolledBack ? "the writes that the rollback gave up are deleted for good" : "afterwards, only a backup leads back to the old version",
+                .. MissingCopies(state, leader),
                 .. state.Members.Values.Where(static member => member is not { Presence: MemberPresence.Alive, Fence: null })
                     .Select(static member => $"{member.Name} is down or fenced, and does its part when it returns"),
             ],
@@ -45,4 +46,14 @@ internal sealed class UpgradeFinishPlanner() : OperationPlanner<UpgradeFinishPar
 
     public override OperationUndo Undo(Operation operation, ClusterState state) =>
         new("The members finish the upgrade by themselves. Check 'patroni-raft list'.");
+
+    /// <summary>These are no refusals, because a clone can need the space of the deleted data.</summary>
+    private static IEnumerable<string> MissingCopies(ClusterState state, Member leader)
+    {
+        if (state.Backups is { FullDue: null }) yield break;
+        if (state.Backups is not null) yield return "no full backup of the running version has succeeded; run 'patroni-raft backup now --full' first";
+        if (!state.Members.Values.Any(member => member is { Presence: MemberPresence.Alive, Report.ReplicationState: "streaming" }
+            && member.Report.SystemIdentifier == state.SystemIdentifier))
+            yield return $"no standby streams from {leader.Name}, which may have the only copy of the data; take a backup, or wait for a standby";
+    }
 }

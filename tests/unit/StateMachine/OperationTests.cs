@@ -96,6 +96,21 @@ public sealed class OperationTests
     }
 
     [Fact]
+    public void The_finish_of_an_upgrade_warns_while_the_primary_has_the_only_copy()
+    {
+        TestCluster cluster = Cluster();
+        var upgrade = new MajorUpgrade(1, 15, 17, 1, 2, new(new(1), new(9)), new(9), [], null, null, "{}");
+        int Warnings(BackupState? backups) => Assert.IsType<OperationPlan.Ready>(OperationRules.Start(UpgradeFinishParameters.Kind, "{}",
+            new(cluster.State with { Upgrade = upgrade, Backups = backups }, cluster.NowMs)).Plan).Warnings.Length;
+        var due = new BackupState(1, 0, [], BackupCause.Upgrade, 1);
+        Assert.Equal((1, 2), (Warnings(null), Warnings(due)));
+
+        foreach (NodeName member in cluster.State.Members.Keys) Report(cluster, member, static report => report with { ReplicationState = "" });
+
+        Assert.Equal((2, 3, 1), (Warnings(null), Warnings(due), Warnings(due with { FullDue = null })));
+    }
+
+    [Fact]
     public void An_upgrade_is_refused_while_a_member_is_absent()
     {
         TestCluster cluster = Cluster();
