@@ -60,7 +60,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         lock (gate)
         {
             // The new archiver deletes the marks of missing files at once.
-            if (asPrimary) deletions.Look(known with { Writing = null }, BacklogOf(known), Reload);
+            if (asPrimary) deletions.Look(known with { Writing = null, MayBeWriting = false }, BacklogOf(known), Reload);
             if (takesAll) Collect(known);
             else if (Waiting(known) is [var first, ..] waiting)
             {
@@ -154,7 +154,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
     {
         WalBacklog backlog = BacklogOf(of);
         WalSet passed = backlog.Passed(of.OwnTimeline, null);
-        deletions.Look(of with { Writing = null }, backlog, Reload);
+        deletions.Look(of with { Writing = null, MayBeWriting = false }, backlog, Reload);
         if (of.IsTracked && !SignalFiles.HasStandby(instance.Settings.DataDir)) backlog.NoteArchiver(passed);
         backlog.Take(Waiting(of), Reload);
     }

@@ -41,7 +41,7 @@ public sealed class DeletedWalMonitor
             if (isInterrupted && order.Writing is { } writing) unwatched = new(new SegmentRange(writing.Timeline, 1, writing.End + 1));
         }
         // A standby and pg_rewind delete marks for other reasons.
-        if (order.Writing is null) watch.Stop();
+        if (order is { Writing: null, MayBeWriting: false }) watch.Stop();
         found += (own & backlog.SetOf(status.Orphaned())) + (unwatched & order.Unconfirmed);
         if (found.IsEmpty) return;
 

@@ -47,6 +47,7 @@ public static class BacklogRules
             Writing = primary is not null && view.Observed.Postgres.ArchivesAlone
                 ? SegmentRange.Of(primary.Timeline, SegmentRange.SegmentOf(primary.WriteLsn, segmentBytes))
                 : null,
+            MayBeWriting = state.Leader == view.Self && view.Server is ServerRefusing or ServerUnresponsive,
             IsUrgent = isFull,
             AvoidsRecycling = view.Memory.Disks.Data.Volumes is { Wal.IsLow: true },
             // During an election the member may become the primary again, and the winner needs the processors.

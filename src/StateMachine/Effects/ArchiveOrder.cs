@@ -12,6 +12,8 @@ public sealed record ArchiveOrder(ulong SystemIdentifier, int SegmentBytes, Time
     public bool IsTracked { get; init; }
     /// <summary>On a running primary whose archiver is tracked: the segment that it writes. Otherwise null.</summary>
     public SegmentRange? Writing { get; init; }
+    /// <summary>Whether the leader's server runs and does not answer, so that <see cref="Writing"/> is not known.</summary>
+    public bool MayBeWriting { get; init; }
     /// <summary>The complete segments of a running primary's timeline that are not recorded as archived.</summary>
     public WalSet Unconfirmed { get; init; }
     /// <summary>Whether the member is no primary, so that the files which its archiver has left go to the backlog.</summary>

@@ -61,6 +61,17 @@ public sealed class DeletedWalMonitorTests : IDisposable
         Assert.Equal((Files(1, 0, 4), Files(1, 5, 5)), (Archived(writing: 6), backlog.Deleted()));
     }
 
+    [Fact]
+    public void A_deletion_is_seen_while_the_primary_does_not_answer()
+    {
+        File.WriteAllText(Mark + ".ready", "");
+        monitor.Look(new(1, SegmentBytes, new(1)) { MayBeWriting = true }, backlog, static () => { });
+        File.Delete(Segment);
+        File.Delete(Mark + ".ready");
+
+        Assert.Equal((Files(1, 0, 4), Files(1, 5, 5)), (Archived(writing: 6), backlog.Deleted()));
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
