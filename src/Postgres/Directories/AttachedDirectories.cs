@@ -326,6 +326,6 @@ public static partial class AttachedDirectories
         else File.Delete(entry);
     }
 
-    [GeneratedRegex(@"^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup|\.tmp)?|[0-9A-F]{8}\.history(\.tmp)?|xlogtemp\.[0-9]+|RECOVERYXLOG|RECOVERYHISTORY)$")]
+    [GeneratedRegex(@"^((damaged-)?[0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup|\.tmp)?|[0-9A-F]{8}\.history(\.tmp)?|xlogtemp\.[0-9]+|RECOVERYXLOG|RECOVERYHISTORY)$")]
     private static partial Regex WalName();
 }

@@ -132,7 +132,8 @@ public static class DataDirectory
     private static async Task<DirectoryState> MarkedAsync(PostgresSettings settings, DirectoryWork work, CancellationToken cancellation)
     {
         string mark = DirectoryWork.PathIn(settings.StateDirectory);
-        string next = $"If {work.DataDir} holds complete data, remove {mark}; otherwise empty the data directory, and the agent clones it";
+        string next = $"If {work.DataDir} holds complete data, remove {mark}; otherwise empty the data directory, "
+            + "its WAL directory and its tablespaces, and the agent clones it";
         if (work.Kind == DirectoryWorkKind.Unknown)
             return new DirectoryState.Unreadable($"{mark} is damaged, so an initdb, clone or rewind may be unfinished. {next}");
         if (!WorkEvidence.Matches(work))

@@ -129,7 +129,7 @@ internal static class OperatorDecisions
         if (view.State.Leader == view.Self) return RefuseClone("I am the leader, can not reinitialize");
         if (view.State.Leadership is not Led led || led.Lease.Epoch.Generation != view.State.Generation)
             return RefuseClone("Cluster has no leader, can not reinitialize");
-        if (view.Data is PresentData && CopyRules.WhyLeaderIsUnsound(view.State) is { } unsound)
+        if (view.Data is PresentData or UnusableData && CopyRules.WhyLeaderIsUnsound(view.State) is { } unsound)
             return RefuseClone($"the data is kept, because {unsound}; resolve the leader's problem in 'patroni-raft list' first");
         if (view.Server is not ServerStopped) return Decision.Do(NodeRule.OperatorReinitialize, reason, new RunAction(new StopAction(false)));
         DataPermit permit = DataPermits.PermitFor(view, DataDefect.OperatorRequest, reason);

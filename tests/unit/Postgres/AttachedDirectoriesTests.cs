@@ -53,6 +53,16 @@ public sealed class AttachedDirectoriesTests : IDisposable
     }
 
     [Fact]
+    public void Damaged_segment_that_the_agent_has_renamed_is_removed_with_the_WAL()
+    {
+        Make();
+        File.WriteAllText(Path.Combine(Wal, "damaged-000000010000000000000003"), "");
+        AttachedDirectories.Learn(settings, System, 15);
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
+        Assert.Empty(Directory.EnumerateFileSystemEntries(Wal));
+    }
+
+    [Fact]
     public void Directory_that_is_set_aside_stays_complete_and_is_never_pruned()
     {
         List<string> kept = [];
