@@ -6,7 +6,7 @@ namespace Patroni.Raft.Linux;
 /// <summary>The system calls that .NET does not offer; thin, one to one, errors as errno.</summary>
 internal static unsafe partial class Libc
 {
-    internal const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigPipe = 13, SigTerm = 15, SigStop = 19, SigCont = 18;
+    internal const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigUsr2 = 12, SigPipe = 13, SigTerm = 15, SigStop = 19, SigCont = 18;
     internal const int ESRCH = 3, EINTR = 4, EPERM = 1, EACCES = 13, ENOENT = 2, ECHILD = 10, EXDEV = 18;
     internal const int XOk = 1;
     internal const short PollIn = 1;

@@ -24,7 +24,8 @@ internal sealed partial class LostWalManager(LocalInstance instance, Cancellatio
     /// <summary>The problem of a damaged segment that was set aside; null once the operator has deleted the file.</summary>
     public MemberProblem? Problem => job.Last?.Value.SetAside is { } path
         ? new(ProblemCodes.WalSetAside, $"a damaged WAL segment was renamed to {path}. A standby that has not received this "
-            + "segment needs a re-clone, and a recovery from an older backup ends there; take a full backup, and delete the file")
+            + "segment needs a re-clone, and a recovery from an older backup can end there; delete the file once a new full "
+            + "backup exists")
         : null;
 
     /// <summary>Starts a check if one is due. The last result stays while the same server does not answer.</summary>
@@ -59,16 +60,19 @@ internal sealed partial class LostWalManager(LocalInstance instance, Cancellatio
             || await FindAsync(known, status, cancellation) is not [var first, ..] losses) return null;
         LogLost(instance.Logger<LostWalManager>(), wal.NameOf(first));
         wal.RestoreLayout();
+        Archiver? archiver = null;
         if (wal.NameOf(losses[^1]) == wal.NameOf(new(((Lsn)status.FlushLsn).Value - 1)))
         {
             // The switch hands the segment to the archiver, and a standby would restore it over its own copy.
-            Archiver.Find(server, instance.Settings.DataDir)?.Finish();
+            archiver = Archiver.Find(server, instance.Settings.DataDir);
+            archiver?.Finish();
             if ((await instance.Commands.RunAsync("SELECT pg_catalog.pg_switch_wal()", cancellation)).Error is { } error)
                 return error;
         }
         // The switch can have written a segment again in full.
         foreach (Lsn loss in wal.FindLosses(status, first, cancellation).IntersectBy(losses.Select(wal.NameOf), wal.NameOf))
             wal.SetAside(loss);
+        archiver?.Restart();
         return null;
     }
 

@@ -35,6 +35,9 @@ public sealed partial class Archiver
     /// <summary>Makes it finish its file and begin no other. Without a shutdown, a new archiver starts after a minute or two (pgarch.c).</summary>
     public void Finish() => Signal(Libc.SigTerm);
 
+    /// <summary>Ends the pause after <see cref="Finish"/>. The archiver exits normally, and PostgreSQL starts a new one.</summary>
+    public void Restart() => Signal(Libc.SigUsr2);
+
     /// <summary>Kills the archiver, but not its command. PostgreSQL takes this for a crash, so the shutdown checkpoint must be on disk.</summary>
     public void Kill() => Signal(Libc.SigKill);
 

@@ -108,6 +108,10 @@ public sealed class LostWalTests
         await InsertAsync(primary);
         long rows = await primary.SqlAsync<long>(Rows);
         Assert.NotNull(await primary.AwaitProblemAsync("data.wal-set-aside"));
+        await InsertAsync(primary, rows: 1);
+        string next = await primary.SqlAsync<string>("SELECT pg_walfile_name(pg_switch_wal())");
+        // An archiver that is only paused returns after a minute.
+        await Wait.UntilAsync("archiving to continue", () => File.Exists(Path.Combine(archive, next)), 50);
         await Wait.UntilAsync("both standbys to be cloned", async () =>
         {
             TestNode[] running = await cluster.WhereAsync(async node => node != primary && await node.TrySqlAsync(Rows) is long);
