@@ -108,7 +108,7 @@ internal static class MemberSelection
 
         if (failed > 0)
         {
-            throw new CliException($"{failed} of {members.Count} members did not respond.");
+            throw new CliException($"The request failed for {failed} of {members.Count} members.");
         }
 
         return refused ? 1 : 0;

@@ -115,7 +115,7 @@ internal static class DataConditionKinds
             "If no other member has usable data, run `pause`, start and stop PostgreSQL with `pg_ctl`, and run `resume`."),
         new("data.wal-set-aside", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "The agent has renamed a damaged WAL segment of the primary. Standbys and the archive may lack that WAL.",
-            "[Take a full backup, and delete the file](failover.md#wal-files-were-deleted)."),
+            "[Check the standbys and the backups, and delete the file](failover.md#wal-files-were-deleted)."),
         new("disk.low", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "Little space is free for data or WAL. The message names the archive or slot that retains WAL.",
             "[Repair the cause](troubleshooting.md#full-disk)."),
