@@ -19,8 +19,6 @@ public sealed class ApiClient : IDisposable
 {
     internal const string NoAddress = "No node address is known. ";
 
-    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
     // A node in good health answers within milliseconds; the next one need not wait for the timeout of this one.
@@ -63,14 +61,8 @@ public sealed class ApiClient : IDisposable
         this.ctl = ctl;
         this.origin = origin;
         credentials = ctl.Authentication is { } c ? new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{c.Username}:{c.Password}"))) : null;
-        var signing = new NodeSigning(request => KeyFor(request.RequestUri!.AbsolutePath), new SocketsHttpHandler
-        {
-            ConnectCallback = ConnectAsync,
-            ConnectTimeout = HandshakeTimeout,
-            AllowAutoRedirect = false,
-            UseProxy = false, // Nodes are neighbours; a proxy for the internet does not know them.
-            SslOptions = ClientTls.Of(ctl, insecure || ctl.Insecure),
-        });
+        var signing = new NodeSigning(
+            request => KeyFor(request.RequestUri!.AbsolutePath), NodeConnections.Handler(ctl, insecure));
         http = new HttpClient(new SchemeSelector(ctl, signing)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
@@ -89,7 +81,7 @@ public sealed class ApiClient : IDisposable
                 {
                     var node = nodes[asked.Count];
                     // A slow node delays no other here, and the first request includes the TLS handshake.
-                    var limit = ctl.Secure(node).Scheme == Uri.UriSchemeHttps ? HandshakeTimeout : ReadTimeout;
+                    var limit = ctl.Secure(node).Scheme == Uri.UriSchemeHttps ? NodeConnections.HandshakeTimeout : ReadTimeout;
                     asked.Add((node, SendAsync(node, HttpMethod.Get, path, null, limit, decided.Token)));
                 }
 
@@ -137,7 +129,7 @@ public sealed class ApiClient : IDisposable
     {
         // Without a CA file, the handshake loads the system's CAs. That takes seconds on a busy machine, and is not the node's fault.
         bool loadsRoots = node.Scheme == Uri.UriSchemeHttps && ctl.CaCert is null;
-        return SendAsync(node, HttpMethod.Get, path, null, loadsRoots ? HandshakeTimeout : ReadTimeout, cancellation);
+        return SendAsync(node, HttpMethod.Get, path, null, loadsRoots ? NodeConnections.HandshakeTimeout : ReadTimeout, cancellation);
     }
 
     /// <summary>Reads from one node.</summary>
@@ -265,21 +257,6 @@ public sealed class ApiClient : IDisposable
         catch (Exception e) when (e is HttpRequestException or TimeoutException)
         {
             return NodeReply.Of(node, e);
-        }
-    }
-
-    // The kernel of a running host accepts a connection at once. The TLS handshake can take seconds if either side is busy.
-    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
-    {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(ConnectTimeout);
-        try
-        {
-            return await PeerApi.ConnectAsync(context, limit.Token);
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            throw new TimeoutException();
         }
     }
 
