@@ -55,7 +55,8 @@ public sealed class PrimaryWal(string dataDir, TimelineId timeline, int segmentB
                 Lsn end = new(Math.Min(sample + SampleBytes, Math.Min(start + size, flushed)));
                 // During a switch, the flush position passes the empty pages after the switch record. Only a reading
                 // from before the segment tells those pages from a gap.
-                if (!reader.Reaches(new(sample), end) && !reader.Reaches(new(reader.HasPage(start - 1) ? start - 1 : start), end))
+                if (!reader.Reaches(new(sample), end)
+                    && !reader.Reaches(new(reader.HasPage(start - 1) ? start - 1 : start), end))
                     losses.Add(Lsn.Max(new(start), reader.Reached));
             }
         }
@@ -85,11 +86,13 @@ public sealed class PrimaryWal(string dataDir, TimelineId timeline, int segmentB
     }
 
     /// <summary>The parent timeline's copy of the segment with the fork is no substitute for this timeline's.</summary>
-    private string? FileOf(WalReader reader, ulong position) =>
-        reader.PathOf(position) is { } file
-        && (file.Timeline == timeline || reader.History?.EndOf(file.Timeline)?.Value / (ulong)segmentBytes > position / (ulong)segmentBytes)
-            ? file.Path
-            : null;
+    private string? FileOf(WalReader reader, ulong position)
+    {
+        if (reader.PathOf(position) is not { } file) return null;
+        ulong size = (ulong)segmentBytes;
+        bool endsLater = reader.History?.EndOf(file.Timeline)?.Value / size > position / size;
+        return file.Timeline == timeline || endsLater ? file.Path : null;
+    }
 
     private WalReader Open(CancellationToken cancellation)
     {

@@ -27,7 +27,8 @@ internal static class CopyRules
     public static string? WhyLeaderIsUnsound(ClusterState state) =>
         state.Leadership is not Led { Lease.Holder: var leader } ? null
         : HasGoneBack(state, leader) ? $"the data of {leader} went back in time"
-        : state.Members.GetValueOrDefault(leader)?.Report.Problems.Has(ProblemCodes.WalLost) == true ? $"{leader} has lost WAL files"
+        : state.Members.GetValueOrDefault(leader)?.Report.Problems.Has(ProblemCodes.WalLost) == true
+            ? $"{leader} has lost WAL files"
         : null;
 
     /// <summary>Whether a member has less WAL than it had, or other WAL at the same positions.</summary>
@@ -43,7 +44,8 @@ internal static class CopyRules
         ClusterState state = view.State;
         // The source of a standby cluster is the remote primary, which pg_rewind examines itself.
         if (state is not { IsStandbyCluster: false, Leader: { } leader }) return null;
-        if (WhyLeaderIsUnsound(state) is { } unsound) return new DataVerdict.AwaitsSource($"the data is kept, because {unsound}");
+        if (WhyLeaderIsUnsound(state) is { } unsound)
+            return new DataVerdict.AwaitsSource($"the data is kept, because {unsound}");
         if (treatment == DataTreatment.Restream) return HoldRestream(view);
         if (treatment != DataTreatment.Rewind && state.Members.GetValueOrDefault(leader)?.Presence != MemberPresence.Alive)
             return new DataVerdict.AwaitsSource($"the re-clone starts when the leader {leader} reports again");
@@ -107,7 +109,8 @@ internal static class CopyRules
         ClusterState state = view.State;
         if (treatment == DataTreatment.Remove) return true;
         Member[] others = [.. state.Members.Values.Where(member => member.Name != view.Self && member.Name != state.Leader)];
-        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || others.Length == 0 || others.Any(WalSources.ServesWal)) return false;
+        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || others.Length == 0 || others.Any(WalSources.ServesWal))
+            return false;
         if (state.Recloning is not { } holder || holder.Name == view.Self) return true;
         // A repair that has failed before it changed the data leaves that copy.
         bool hasFailed = holder.Fence is not null || Failures.Any(rule => holder.Report.Problems.Has(rule.Id));

@@ -76,7 +76,10 @@ public static class DataPermits
         NodeTraits traits = view.Traits;
         var data = view.Data as PresentData;
         DataVerdict Grant(DataTreatment treatment) =>
-            new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason) { IsRequested = defect == DataDefect.OperatorRequest })
+            new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason)
+            {
+                IsRequested = defect == DataDefect.OperatorRequest,
+            })
             { Treatment = treatment };
 
         if (defect == DataDefect.OperatorRequest) return Grant(DataTreatment.Remove);

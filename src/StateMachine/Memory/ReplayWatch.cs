@@ -45,8 +45,8 @@ public sealed record ReplayWatch(Incarnation Incarnation, Lsn<ReplayEnd> ReplayL
         // Once it is stopped to be cloned anew the verdict stands, as long as these are the data. In a standby cluster nobody is cloned for it: who has stopped
         // there is started again, and asks for all WAL anew.
         // Without a leader, the WAL before the bad record may be the best that is left.
-        if (server is not StandbyServer standby)
-            return Reason is not null && present.Incarnation == Incarnation && state is { IsStandbyCluster: false, Lease: not null } ? this : None;
+        bool keepsVerdict = Reason is not null && state is { IsStandbyCluster: false, Lease: not null };
+        if (server is not StandbyServer standby) return keepsVerdict && present.Incarnation == Incarnation ? this : None;
         if (present.Incarnation != Incarnation || standby.ReplayLsn != ReplayLsn || !IsHealthy(self, state, standby, remote, nowMs))
             return new(present.Incarnation, standby.ReplayLsn, nowMs, 0, 0, null);
         if (Reason is not null || standby.Refused is not { } refused) return this;

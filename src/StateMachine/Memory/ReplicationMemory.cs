@@ -97,7 +97,9 @@ public sealed record ReplicationMemory
 
     private bool DistrustsArchiveAfter(NodeObservation world, ServerView server)
     {
-        MemberReport? leader = world.State.Leadership is Led led ? world.State.Members.GetValueOrDefault(led.Lease.Holder)?.Report : null;
+        MemberReport? leader = world.State.Leadership is Led led
+            ? world.State.Members.GetValueOrDefault(led.Lease.Holder)?.Report
+            : null;
         if (leader?.Problems.Has(ProblemCodes.WalLost) == true) return DistrustsArchive || Continuity.HasStreamed;
         bool isStuck = server is StandbyServer { IsStreaming: false } standby && standby.EndOfWal > standby.ReplayLsn;
         return DistrustsArchive && (isStuck || leader is not { State: PostgresState.Running, Role: PostgresRole.Primary });

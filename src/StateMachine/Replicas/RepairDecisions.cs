@@ -26,9 +26,11 @@ internal static class RepairDecisions
         DataVerdict verdict = DataPermits.Judge(view, defect, reason, canRewind);
         bool rewinds = verdict.Treatment == DataTreatment.Rewind, replaces = !rewinds && verdict.Treatment is not null;
         if (view.State.Settings.Pause && (replaces || view.Server is not ServerStopped)) return InPause(reason);
-        if (verdict is DataVerdict.AwaitsSource source) return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; {source.Why}");
+        if (verdict is DataVerdict.AwaitsSource source)
+            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; {source.Why}");
         // A standby that is stuck at a bad record confirms no commit, so it can serve reads until it has the turn.
-        if (view.Server is not ServerStopped && !(verdict is DataVerdict.NeedsTurn && view.Memory.Replication.Replay.Reason is not null))
+        bool keepsRunning = verdict is DataVerdict.NeedsTurn && view.Memory.Replication.Replay.Reason is not null;
+        if (view.Server is not ServerStopped && !keepsRunning)
         {
             return Decision.Do(replaces ? NodeRule.RejoinClone : NodeRule.RejoinStop,
                 $"{reason}; stopping PostgreSQL for {(replaces ? "a re-clone" : "pg_rewind")}", new RunAction(new StopAction(false)));

@@ -47,7 +47,8 @@ internal static class StuckReceiverRules
             DataVerdict.Kept kept => Decision.Wait(NodeRule.FollowWalRemoved,
                 $"{gap}; {kept.Why}, so PostgreSQL is not restarted. If recovery stays stuck at an invalid record for a "
                 + $"minute, the agent sets the data aside and re-clones this member; {RepairDecisions.HowToReclone(view)}"),
-            _ => RestartDecisions.Restart(view, NodeRule.FollowWalGap, $"{gap}; restarting PostgreSQL to stream that WAL again", null),
+            _ => RestartDecisions.Restart(view, NodeRule.FollowWalGap,
+                $"{gap}; restarting PostgreSQL to stream that WAL again", null),
         };
     }
 }

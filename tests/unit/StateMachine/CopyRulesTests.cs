@@ -69,6 +69,17 @@ public sealed class CopyRulesTests
     }
 
     [Fact]
+    public void A_standby_with_a_bad_record_can_be_elected_once_the_leader_is_lost()
+    {
+        TestCluster cluster = Cluster();
+        NodeView view = cluster.View(B);
+        var verdict = new ReplayWatch(TestCluster.Data("b"), new(1000), 0, 0, 10, "stuck");
+        Assert.NotNull(verdict.Observe(B, cluster.State, view.Data, view.Server, view.NowMs).Reason);
+        cluster.Expire();
+        Assert.Null(verdict.Observe(B, cluster.State, view.Data, view.Server, view.NowMs).Reason);
+    }
+
+    [Fact]
     public void A_repair_needs_no_turn_beside_a_streaming_standby()
     {
         TestCluster cluster = Cluster();
