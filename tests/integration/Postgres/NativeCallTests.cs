@@ -18,7 +18,7 @@ public sealed class NativeCallTests
     private const string Headers =
         "dirent errno fcntl grp locale malloc poll pwd sched signal spawn stddef stdio stdlib time unistd sys/eventfd sys/file sys/ioctl "
         + "sys/mman sys/prctl sys/resource sys/shm sys/socket sys/stat sys/syscall sys/timerfd sys/un sys/wait linux/capability linux/if_packet "
-        + "linux/inet_diag linux/rtnetlink linux/tcp linux/watchdog";
+        + "linux/inet_diag linux/rtnetlink linux/tcp linux/watchdog sys/inotify";
 
     // {Type.Name} is a constant of the product. The plain numbers are those that its methods use.
     private const string Facts = """
@@ -41,6 +41,9 @@ public sealed class NativeCallTests
         RLIMIT_NOFILE == {DescriptorLimit.NoFile} && RLIMIT_LOCKS == {LaunchMark.Locks} && RLIMIT_RSS == {MarkedProcesses.ResidentSet}
         CAP_NET_ADMIN == {HostNetwork.NetAdmin} && CAP_NET_RAW == {HostNetwork.NetRaw} && sizeof(struct nlmsghdr) == {RouteMessage.HeaderBytes}
         sizeof(struct inet_diag_req_v2) == {ConnectionMessage.BodyBytes} && sizeof(struct inet_diag_sockid) == {ConnectionMessage.IdentityBytes}
+        IN_NONBLOCK == {DeletionWatch.NonBlocking} && IN_CLOEXEC == O_CLOEXEC && IN_DELETE == {DeletionWatch.Deleted}
+        IN_Q_OVERFLOW == {DeletionWatch.Overflow} && sizeof(struct inotify_event) == {DeletionWatch.HeaderBytes}
+        AT(struct inotify_event, mask, 4, 4) && AT(struct inotify_event, len, 12, 4)
         """;
 
     private static readonly Dictionary<string, string> Renamed = new()
