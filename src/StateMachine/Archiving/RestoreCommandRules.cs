@@ -68,7 +68,8 @@ public static class RestoreCommandRules
         {
             // The limit doubles, so that a standby which depends on a slow archive still makes progress.
             return CanStream(view) && !view.State.Settings.Pause
-                && recovery.RestoreSilentMs >= (CommonDecisions.BlocksCommits(view) ? OutageMs : SilentMs) << Math.Min(recovery.StartsWithoutArchive, MostDoublings);
+                && recovery.RestoreSilentMs
+                    >= (CommonDecisions.BlocksCommits(view) ? OutageMs : SilentMs) << Math.Min(recovery.StartsWithoutArchive, MostDoublings);
         }
         return ArchivedWalRules.Need(view) switch
         {
