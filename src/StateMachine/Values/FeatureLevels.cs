@@ -4,7 +4,7 @@ namespace Patroni.Raft.StateMachine.Values;
 public static class FeatureLevels
 {
     /// <summary>Highest feature level this program understands; members report it, Apply never compares with it, or versions would disagree.</summary>
-    public const int SupportedFeatureLevel = 10;
+    public const int SupportedFeatureLevel = 11;
 
     /// <summary>The feature level from which the log knows <see cref="Commands.ReportFenced"/>.</summary>
     public const int FencesReportedLevel = 2;
@@ -129,4 +129,7 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which members report the applications' addresses, and the log remembers which have worked.</summary>
     public const int ClientPathsLevel = 10;
+
+    /// <summary>The feature level from which the log knows the settings of the default profile, and counts standbys for strict mode.</summary>
+    public const int ProfileLevel = 11;
 }
