@@ -487,7 +487,7 @@ tests:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
               summary: Commits of a have waited for a synchronous standby for 1m 0s
-              description: Commits are blocked, because synchronous_mode_strict is on and no synchronous standby is available. Check the replicas with `patroni-raft list`.
+              description: Commits are blocked, because strict synchronous mode has no standby. `patroni-raft list` shows the replicas, and the command to continue alone.
 
   - name: a standby cluster is cut off, and another follows by its archive
     interval: 15s

@@ -357,7 +357,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Commits of {{ $labels.scope }} have waited for a synchronous standby for {{ $value | humanizeDuration }}
-          description: Commits are blocked, because synchronous_mode_strict is on and no synchronous standby is available. Check the replicas with `patroni-raft list`.
+          description: Commits are blocked, because strict synchronous mode has no standby. `patroni-raft list` shows the replicas, and the command to continue alone.
 
       - alert: PatroniRaftSyncDegraded
         expr: max by (scope) (patroni_raft_sync_degraded_seconds) > 60

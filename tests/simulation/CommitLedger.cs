@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -35,7 +36,7 @@ internal sealed class CommitLedger(World world)
             Forget();
             return;
         }
-        wasFull |= state.Sync.Standbys.Length > state.Sync.Quorum;
+        wasFull = StrictRules.IsStrict(state) && (wasFull || state.Sync.Standbys.Length > state.Sync.Quorum);
         foreach (SimNode node in running)
         {
             // What a thawed host takes before its guard strikes is lost when it waits for no standby, and what runs while nobody watches: the known limits.
@@ -53,8 +54,8 @@ internal sealed class CommitLedger(World world)
         if (released <= wal.Branch.Fork) return;
         bool isAlone = released == long.MaxValue;
         if (!isAlone) Confirmed++;
-        // Commits of a strict cluster wait from its first synchronous standby on.
-        if (isAlone && wasFull && world.Options.IsStrict && state.FeatureLevel >= FeatureLevels.SynchronousLevel)
+        // Commits wait from the first synchronous standby on that the cluster has had while it is strict.
+        if (isAlone && wasFull && state.FeatureLevel >= FeatureLevels.SynchronousLevel)
             throw new InvariantViolation("k", $"{node.Name} acknowledges {wal} alone, and the mode is strict");
         Wal acknowledged = new Wal(wal.Branch, Math.Min(wal.Length, released)).Whole;
         world.Oracle.CheckSilent(node, acknowledged);

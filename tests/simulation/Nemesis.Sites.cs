@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;

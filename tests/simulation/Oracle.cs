@@ -2,11 +2,11 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -441,7 +441,7 @@ internal sealed class Oracle(World world)
         SyncNames names = leader.Pg.Sync.Names;
         SyncMemory memory = leader.Core.State.Sync;
         // The last standby waits for people, and commits wait for one, whatever it is called.
-        if (wanted == 0 && state.Settings.SynchronousModeStrict) return null;
+        if (wanted == 0 && StrictRules.IsStrict(state)) return null;
         return state.Sync.Standbys.Length - state.Sync.Quorum >= wanted && names.Count == wanted && !names.IsBlocked ? null
             : $"{wanted} standbys could be synchronous; the set is {string.Join(',', state.Sync.Standbys)} with quorum {state.Sync.Quorum}, the names are "
                 + $"{names} ({memory.Progress}, {memory.Ordered}, {memory.Proof}, {memory.Failure})";

@@ -16,7 +16,7 @@ internal sealed record SimOptions
     /// <summary>Whether commits wait for synchronous standbys, with the set kept in the log.</summary>
     public required bool Synchronous { get; init; }
     /// <summary>Whether commits wait rather than be acknowledged by the primary alone.</summary>
-    public bool IsStrict => BootstrapConfigJson.Contains("strict", StringComparison.Ordinal);
+    public bool IsStrict => BootstrapConfigJson.Contains("strict\":true", StringComparison.Ordinal);
 
     /// <summary>Virtual time of the safety phase.</summary>
     public required long ChaosMs { get; init; }
@@ -109,6 +109,8 @@ internal sealed record SimOptions
         // Where every standby must answer, one that has disconnected is enough.
         string mode = new Rng(seed ^ 0x5C5C).Pick(mutation is Mutation.PledgeTooFew or Mutation.SetChangedAfterPledge ? QuorumModes : SynchronousModes);
         if (plot == Plot.CatchUp) mode = "\"synchronous_mode\":true,\"synchronous_mode_strict\":true";
+        if (mutation == Mutation.None && !mode.Contains("strict", StringComparison.Ordinal) && new Rng(seed ^ 0xA070).Chance(0.5))
+            mode += ",\"synchronous_mode_strict\":\"auto\"";
         return options with { BootstrapConfigJson = $"{options.BootstrapConfigJson[..^1]},{mode}}}" };
     }
 

@@ -111,7 +111,7 @@ internal sealed class RaftMetrics
         recentFailovers = make.CreateGauge("patroni_raft_recent_failovers",
             "Unplanned losses of the leader within the last hour. Switchovers, manual failovers and clean shutdowns do not count.");
         noBackups = make.CreateGauge("patroni_raft_no_backups",
-            "Value is 1 while a cluster from init --production archives no WAL, and no backups are set up. 0 otherwise.");
+            "Value is 1 while a cluster from init archives no WAL, and no backups are set up. 0 otherwise.");
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
             "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
         backups = new(make);
@@ -129,7 +129,7 @@ internal sealed class RaftMetrics
         syncDegraded = make.CreateGauge("patroni_raft_sync_degraded_seconds",
             "On the primary: seconds with fewer synchronous standbys than configured, 0 if none is missing.");
         syncBlocked = make.CreateGauge("patroni_raft_sync_blocked_seconds",
-            "On the primary: seconds for which synchronous_mode_strict has blocked commits, 0 if commits are not blocked.");
+            "On the primary: seconds for which strict synchronous mode has blocked commits, 0 if commits are not blocked.");
         siteLag = make.CreateGauge("patroni_raft_site_lag_bytes",
             "On the standby leader: bytes of WAL not yet received from the remote primary, 0 if unknown.");
         siteSurvivable = make.CreateGauge("patroni_raft_site_loss_survivable",

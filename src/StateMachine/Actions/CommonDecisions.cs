@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -17,7 +18,7 @@ internal static class CommonDecisions
         : Decision.Wait(NodeRule.FollowSteady, $"no action. I am ({self}), a secondary, and following a leader ({leader})");
 
     /// <summary>Whether this standby is needed for commits, because strict mode has no other standby.</summary>
-    internal static bool BlocksCommits(NodeView view) => view.State.Settings.SynchronousModeStrict
+    internal static bool BlocksCommits(NodeView view) => StrictRules.IsStrict(view.State)
         && !view.State.Sync.Standbys.Any(standby => standby.Node != view.Self
             && view.State.Members.GetValueOrDefault(standby.Node) is { Presence: MemberPresence.Alive, Report.ReplicationState: "streaming" });
 }

@@ -3,7 +3,6 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

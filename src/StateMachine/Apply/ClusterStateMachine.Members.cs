@@ -32,6 +32,7 @@ public static partial class ClusterStateMachine
                 Connection = before?.Connection,
                 WalGap = before?.WalGap,
                 DivergedData = before?.DivergedData,
+                IsCounted = before?.IsCounted ?? false,
                 ReachedPaths = PathHistory.After(context.State, before?.ReachedPaths, c.Report),
             })
         };

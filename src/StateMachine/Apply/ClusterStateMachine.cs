@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -39,7 +40,11 @@ public static partial class ClusterStateMachine
 
         var context = new ApplyContext(state with { AppliedIndex = index }, envelope, index, earlier);
         Outcome outcome = Dispatch(context, envelope.Command);
-        if (outcome.IsAccepted) BackupHandlers.Follow(context, state);
+        if (outcome.IsAccepted)
+        {
+            BackupHandlers.Follow(context, state);
+            context.State = StrictRules.Recount(state, context.State);
+        }
         ClusterState next = outcome.IsAccepted ? context.Commit() : state with { AppliedIndex = index };
         next = Deduplication.Remember(next, envelope.Id, outcome);
         return outcome.IsAccepted ? new(next, context.Events, outcome) { Moves = context.Moves } : new(next, [], outcome);

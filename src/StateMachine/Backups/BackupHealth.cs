@@ -35,7 +35,7 @@ public static class BackupHealth
     public static IEnumerable<MemberProblem> OfRecord(ClusterState state, long unixMs) =>
         Stopped(state) is { } stopped ? [stopped] : OfRuns(state, unixMs);
 
-    /// <summary>Whether a cluster from <c>init --production</c> discards its WAL, and no backups were set up or declined.</summary>
+    /// <summary>Whether a cluster from <c>init</c> discards its WAL, and no backups were set up or declined.</summary>
     /// <param name="state">The cluster.</param>
     /// <param name="discardsWal">Whether this member is a primary that archives nothing.</param>
     public static bool AwaitsSetup(ClusterState state, bool discardsWal)

@@ -40,6 +40,9 @@ public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Majo
     /// <summary>The member that took the backup, if the backup records it.</summary>
     public string? Member { get; init; }
 
+    /// <summary>Whether the cluster rejected logins without TLS; null if the backup does not record it.</summary>
+    public bool? RequiresTls { get; init; }
+
     /// <summary>When the cluster that took the backup was built from a repository; null if it was not.</summary>
     public DateTimeOffset? ClusterRebuilt { get; init; }
 

@@ -126,7 +126,7 @@ internal static class ReplicationConditionKinds
             "Provide the WAL through `restore_command`, or rebuild the standby cluster."),
         new("sync.blocked", Severity.Critical, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "Commits are blocked, because strict synchronous mode has no standby.",
-            "Start or repair a replica."),
+            "Start or repair a replica, or [continue alone](failover.md#blocked-commits)."),
         new("sync.foreign-connection", Severity.Critical, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "Another server or tool replicates under a member's name. That member cannot be a synchronous standby.",
             "Stop the client at the address in the message, or give it another `application_name` and slot. "

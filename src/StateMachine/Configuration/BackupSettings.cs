@@ -8,6 +8,10 @@ namespace Patroni.Raft.StateMachine.Configuration;
 public readonly partial record struct BackupSettings(string? Repository, string? Command, long Retention,
     string? Schedule, string? FullSchedule, string? VerifySchedule, string? VerifyCommand, string? VerifyDirectory, long? StallTimeoutMs)
 {
+    /// <summary>Discards WAL until backups are set up. Turning <c>archive_mode</c> on later would need a restart.</summary>
+    public static SettingMap IdleArchiver { get; } =
+        SettingJson.ParseObject("""{"postgresql": {"parameters": {"archive_mode": "on", "archive_command": "/bin/true"}}}""", [])!;
+
     /// <summary>pgBackRest's limit for the number of full backups.</summary>
     public const int LargestRetention = 9_999_999;
 

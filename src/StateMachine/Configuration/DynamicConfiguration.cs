@@ -16,6 +16,19 @@ public enum SynchronousMode
     Quorum,
 }
 
+/// <summary>Whether commits wait while no synchronous standby is available.</summary>
+public enum Strictness
+{
+    /// <summary>The primary continues alone.</summary>
+    Off,
+
+    /// <summary>Commits wait.</summary>
+    On,
+
+    /// <summary>Commits wait if the cluster has two standbys that count.</summary>
+    Auto,
+}
+
 /// <summary>
 /// Typed view of the dynamic configuration with its defaults. Pure: equal JSON gives an equal view on every node.
 /// Times are whole milliseconds, sizes bytes.
@@ -80,8 +93,8 @@ public sealed record DynamicConfiguration
     /// <summary>Synchronous replication as configured; a standby cluster counts as <see cref="SynchronousMode.Off"/>.</summary>
     public SynchronousMode SynchronousMode { get; private init; }
 
-    /// <summary>Block writes rather than go on without a synchronous standby.</summary>
-    public bool SynchronousModeStrict { get; private init; }
+    /// <summary>The setting. With <see cref="Strictness.Auto"/>, the members decide whether the cluster is strict now.</summary>
+    public Strictness SynchronousModeStrict { get; private init; }
 
     /// <summary>
     /// With synchronous replication: fail over as soon as the synchronous standbys of a lost primary have disconnected, before its lease ends.
@@ -229,7 +242,7 @@ public sealed record DynamicConfiguration
             PrimaryRecoveryTimeoutMs = SettingReader.Milliseconds(d["primary_recovery_timeout"]) ?? 0,
             PrimaryRaceBackoffMs = SettingReader.Milliseconds(d["primary_race_backoff"]) ?? 0,
             SynchronousMode = remote is not null ? SynchronousMode.Off : ReadSynchronousMode(d["synchronous_mode"]),
-            SynchronousModeStrict = SettingReader.Boolean(d["synchronous_mode_strict"]) ?? false,
+            SynchronousModeStrict = ReadStrictness(d["synchronous_mode_strict"]),
             SynchronousFastFailover = SettingReader.Boolean(d["synchronous_fast_failover"]) ?? false,
             SynchronousNodeCount = Math.Max(1, Int(d["synchronous_node_count"], 1)),
             Sites = SiteSettings.Read(d),
@@ -259,6 +272,10 @@ public sealed record DynamicConfiguration
 
     private static int Int(SettingValue? value, int fallback) =>
         SettingReader.Integer(value) is { } n ? (int)Math.Clamp(n, 0, int.MaxValue) : fallback;
+
+    internal static Strictness ReadStrictness(SettingValue? value) =>
+        string.Equals(SettingReader.Text(value), "auto", StringComparison.OrdinalIgnoreCase) ? Strictness.Auto
+        : SettingReader.Boolean(value) == true ? Strictness.On : Strictness.Off;
 
     private static SynchronousMode ReadSynchronousMode(SettingValue? value) =>
         string.Equals(SettingReader.Text(value), "quorum", StringComparison.OrdinalIgnoreCase) ? SynchronousMode.Quorum

@@ -24,6 +24,12 @@ public static partial class DynamicConfigurationRules
             if (LevelOf(entry.Key) is var level && featureLevel < level)
                 problems.Add(new(entry.Key, $"needs feature level {level}: upgrade all members first", ConfigurationProblemKind.UnknownKey, 0, null));
         }
+        if (featureLevel < FeatureLevels.ProfileLevel
+            && DynamicConfiguration.ReadStrictness(document["synchronous_mode_strict"]) == Strictness.Auto)
+        {
+            problems.Add(new("synchronous_mode_strict", $"auto needs feature level {FeatureLevels.ProfileLevel}: upgrade all members first",
+                ConfigurationProblemKind.WrongType, 0, null));
+        }
         if (featureLevel >= FeatureLevels.StandbyClusterLevel) CheckStandbyCluster(document.Section("standby_cluster"), problems);
         if (featureLevel >= FeatureLevels.BackupsLevel) BackupSettings.Check(document.Section("backup"), problems, featureLevel);
     }

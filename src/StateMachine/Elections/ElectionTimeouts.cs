@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -77,7 +78,7 @@ internal static class ElectionTimeouts
 
     /// <summary>Only the synchronous set can win. In strict mode the other members matter as well, for <see cref="CatchUpRules"/>.</summary>
     private static bool IsDecided(ClusterState state, Vacancy vacancy) =>
-        state.Settings is { SynchronousFastFailover: true, SynchronousModeStrict: false }
+        state.Settings is { SynchronousFastFailover: true, SynchronousModeStrict: Strictness.Off }
         && state.Sync.Standbys.All(member => HasAnswered(vacancy, member.Node));
 
     private static bool HasAnswered(Vacancy vacancy, NodeName node) => vacancy.Stands.ContainsKey(node) || vacancy.Declines.ContainsKey(node);

@@ -77,7 +77,7 @@ public static class ElectionRules
     {
         if (winner.Continuity == DataContinuity.Diverged) return null;
         if (state is { FeatureLevel: >= FeatureLevels.ReplayLevel, IsStandbyCluster: false, Sync.Leader: null }) return FurthestReplica(state, vacancy, winner);
-        if (state is not { FeatureLevel: >= FeatureLevels.DataSafetyLevel, IsStandbyCluster: false, Settings.SynchronousModeStrict: true }
+        if (state is not { FeatureLevel: >= FeatureLevels.DataSafetyLevel, IsStandbyCluster: false } || !StrictRules.IsStrict(state, winner.Node)
             || state.Sync.Leader is null || winner.Timeline != state.LatestPromotion?.Timeline) return null;
         Stand? nearest = vacancy.Stands.Values
             .Where(other => other.Node != winner.Node && other.Timeline == winner.Timeline && other.History.SequenceEqual(winner.History)

@@ -40,6 +40,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>See <see cref="Paths"/>. Never set below feature level 10.</summary>
     public const string PathsKey = "$paths";
 
+    /// <summary>See <see cref="IsNoSyncFromAgent"/>. Never set below feature level 11.</summary>
+    public const string AgentsNoSyncKey = "$nosync";
+
     private static readonly ConditionalWeakTable<MemberReport, MemberTags> Cache = [];
 
     /// <summary>Data center, zone or region that the node runs in (<c>site</c>); null when it does not say.</summary>
@@ -50,6 +53,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
 
     /// <summary>Whether a change feed would end, or lack changes, if the node led now (<see cref="StateMachine.Slots.FeedSlots.AreUnready"/>).</summary>
     public bool HasUnreadyFeeds { get; init; }
+
+    /// <summary>Whether the agent has added <c>nosync</c> for the moment, and the operator's tags do not have it.</summary>
+    public bool IsNoSyncFromAgent { get; init; }
 
     /// <summary>See <see cref="CopyTurnKey"/>.</summary>
     public bool ClaimsCopyTurn { get; init; }
@@ -77,13 +83,13 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
 
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
     public static bool IsAgents(string key) =>
-        key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey or DigestsKey or PathsKey;
+        key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey or DigestsKey or PathsKey
+            or AgentsNoSyncKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
         json.Contains("\"$", StringComparison.Ordinal) && SettingJson.ParseObject(json, new List<ConfigurationProblem>()) is { } tags
-            ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey).Without(CopyTurnKey)
-                .Without(RejectedByKey).Without(DigestsKey).Without(PathsKey))
+            ? SettingJson.Write(tags with { Entries = tags.Entries.RemoveAll(static tag => IsAgents(tag.Key)) })
             : json;
 
     /// <summary>The tags of a node with whom a change feed would not go on for certain.</summary>
@@ -115,7 +121,8 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     public bool IsRejectedBy(NodeName member) => RejectedBy?.Split('\n').Contains(member.Value) == true;
 
     /// <summary>The tags of a node that is not to be synchronous for the moment, as Patroni reports it.</summary>
-    public static string WithoutSync(string json) => With(json, "nosync");
+    public static string WithoutSync(string json, int featureLevel) =>
+        With(featureLevel < FeatureLevels.ProfileLevel || Read(json).NoSync ? json : With(json, AgentsNoSyncKey), "nosync");
 
     private static string With(string json, string flag) => With(json, flag, new("true", SettingScalarKind.Boolean));
 
@@ -137,6 +144,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
             {
                 SyncPriority = sync,
                 HasUnreadyFeeds = Flag(tags, UnreadyFeedsKey) == true,
+                IsNoSyncFromAgent = Flag(tags, AgentsNoSyncKey) == true,
                 ClaimsCopyTurn = Flag(tags, CopyTurnKey) == true,
                 Site = tags.TryGetProperty(SiteKey, out JsonElement site) ? site.GetString() : null,
                 Vip = tags.TryGetProperty(VipKey, out JsonElement vip) ? vip.GetString() : null,

@@ -62,8 +62,7 @@ public static class RehearsalRules
     /// <summary>Why every commit would wait for ever after a switchover to a member, or null.</summary>
     internal static string? WhyCommitsWouldBlock(ClusterState state, Member candidate)
     {
-        if (state.Settings is not { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off, IsStandbyCluster: false })
-            return null;
+        if (!StrictRules.NeedsStandby(state, candidate.Name)) return null;
         Member[] standbys = [.. state.Members.Values.Where(member => member.Name != candidate.Name && IsRunning(member)
             && FollowsPrimary(member) && !MemberTags.Of(member.Report).NoSync)];
         return standbys.Length > 0 && standbys.All(standby => IsRejected(standby, candidate.Name))

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -193,7 +194,7 @@ public sealed record StallTracker
         if (lookedMs < since || world.Server is not PrimaryServer { Activity: { } now }) return this;
         if (Baseline is not { } before) return this with { Baseline = now };
         // In strict mode this primary cannot continue alone, so statements that wait for no standby do not keep it.
-        if (IsCommitStuck && world.State.Settings is { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off })
+        if (IsCommitStuck && StrictRules.NeedsStandby(world.State, world.Self))
             return this with { Baseline = now, ServesClients = false, CommitLsn = default };
         bool commits = now.HasCommitsSince(before);
         if (!commits && now.RemoteStatementUs <= before.RemoteStatementUs) return this;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -66,7 +67,7 @@ public static class EventSentences
             + e.Reason.TrimEnd('.'),
         SyncStateChanged e => SetChanged(e),
         CommitsBlocked e => $"commits on {e.Node} became blocked at {TimeText.Utc(e.SinceUnixMs)}, because no synchronous standby was available; "
-            + "to unblock commits, start a standby or turn synchronous_mode_strict off",
+            + $"to unblock commits, start a standby or run '{StrictRules.ContinueAlone}'",
         CommitsUnblocked e => $"commits on {e.Node} resumed after waiting {Seconds(e.WaitedMs)} for a synchronous standby",
         FailsafeTopologyChanged e => $"the failsafe topology was changed to: {Names(e.Members)}",
         PeerRegistered { Peer: var p } =>

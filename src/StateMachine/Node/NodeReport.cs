@@ -111,7 +111,7 @@ internal static class NodeReport
     {
         string tags = known.Sync.LeavingSinceMs is null && DivergedDataRules.Reason(world) is null
             ? world.Report.TagsJson
-            : MemberTags.WithoutSync(world.Report.TagsJson);
+            : MemberTags.WithoutSync(world.Report.TagsJson, world.State.FeatureLevel);
         if (known.Slots.ClaimsCopyTurn) tags = MemberTags.WithCopyTurn(tags);
         return FeedSlots.AreUnready(world, known.Slots.Copies) ? MemberTags.WithUnreadyFeeds(tags) : tags;
     }

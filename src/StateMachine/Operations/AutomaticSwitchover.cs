@@ -2,7 +2,6 @@ using System.Text.Json;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

@@ -163,8 +163,8 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         order.Members.Select(member => MemberProgress.WhyUnhealthy(state, member)).FirstOrDefault(static why => why is not null);
 
     private static string? WhyCommitsWouldBlock(ClusterState state, RollingRestartOrder order, Member member) =>
-        state.Settings.SynchronousModeStrict && order.IsIrreplaceable(member) && order.Substitutes(member.Name) == 0
-            ? $"commits would block while {member.Name} restarts, because it is the only synchronous standby and synchronous_mode_strict is on. "
+        StrictRules.IsStrict(state) && order.IsIrreplaceable(member) && order.Substitutes(member.Name) == 0
+            ? $"commits would block while {member.Name} restarts, because it is the only synchronous standby and synchronous mode is strict. "
                 + "Add a standby, or turn synchronous_mode_strict off for the restart"
             : null;
 

@@ -1,6 +1,5 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
-using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using static Patroni.Raft.StateMachine.Operations.OperationMove;

@@ -56,7 +56,7 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
         if (candidates.IsEmpty && !parameters.NoReserve)
             return NotReady("no standby can be the reserve for a rollback. Add a standby, or take a backup and use --no-reserve");
         parameters = parameters with { From = from, Reserve = parameters.NoReserve ? null : parameters.Reserve ?? candidates[0].Value };
-        if (state.Settings is { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off }
+        if (state.Settings is { SynchronousModeStrict: Strictness.On, SynchronousMode: not SynchronousMode.Off }
             && !UpgradeRequest.Standbys(state, parameters).Any(static member => Fitness.WhyUnable(member) is null))
             return NotReady("commits would block after the upgrade, because synchronous_mode_strict is on and no standby other than the reserve can be "
                 + "synchronous. Add a standby, or use --no-reserve");

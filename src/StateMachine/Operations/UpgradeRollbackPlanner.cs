@@ -53,7 +53,7 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
         string lost = string.Create(CultureInfo.InvariantCulture,
             $"the rollback loses every write since the upgrade at {TimeText.Utc(upgrade.UnixMs)}. The cluster has written {written / 1048576d:0.#} MB of WAL since then")
             + ". Unlogged tables become empty, and the tables of subscriptions must be copied again";
-        bool blocks = state.Settings is { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off };
+        bool blocks = state.Settings is { SynchronousModeStrict: Strictness.On, SynchronousMode: not SynchronousMode.Off };
         return new OperationPlan.Ready(ConfirmStep(Check, reserve),
         [
             $"Stop PostgreSQL {upgrade.To} on every member, and keep its data in DATA_DIR.old-{upgrade.To} until 'upgrade finish'",

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lifecycle;
@@ -75,7 +76,7 @@ internal static class PoolerDecisions
         if (view.State.HeldClients is { } hold
             ? hold.Node != view.Self || ClientRules.IsOverdue(view) || HaveAskedGoneOn(view, hold)
             : view.Memory.Clients is not { WentOnAtMs: { } wentOn, Former: { } former } || former != view.Self
-                || view.State.Settings.SynchronousModeStrict || view.NowMs - wentOn >= ClientRules.ForgetMs)
+                || CommonDecisions.BlocksCommits(view) || view.NowMs - wentOn >= ClientRules.ForgetMs)
             return null;
         if (view.State.Vacancy is { } vacancy && (vacancy.Candidate is null || ClientRules.IsAsked(view))) return null;
         return Decision.Wait(NodeRule.SwitchoverStayDown, "PostgreSQL stays stopped until the poolers have resumed on the new primary");

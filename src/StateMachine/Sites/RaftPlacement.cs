@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

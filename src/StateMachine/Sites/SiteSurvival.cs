@@ -67,12 +67,12 @@ public static class SiteSurvival
 
     private static string? WhyCommitsWouldBlock(ClusterState state, NodeName primary)
     {
-        if (state.Settings is not { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off }) return null;
+        if (!StrictRules.NeedsStandby(state, primary)) return null;
         SiteChoice sites = SiteChoice.Of(state, primary);
         bool CanConfirm(Member member) => member.Name != primary && Fitness.WhyUnable(member) is null && sites.Allows(SiteChoice.SiteOf(member))
             && MemberTags.Of(member.Report) is { NoStream: false } tags && WalSources.Of(state, member.Name, tags.ReplicateFrom, primary) == primary;
         return state.Members.Values.Any(CanConfirm) ? null
-            : $"commits on {primary} would block, because synchronous_mode_strict is on and no remaining standby may be synchronous; "
+            : $"commits on {primary} would block, because synchronous mode is strict and no remaining standby may be synchronous; "
                 + "add a standby, or change synchronous_mode_strict or synchronous_cross_site";
     }
 }

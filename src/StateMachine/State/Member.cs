@@ -80,6 +80,13 @@ public sealed record Member(NodeName Name, MemberPresence Presence, MemberReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? ReachedPaths { get; init; }
 
+    /// <summary>
+    /// Whether the member has been ready to confirm commits since an operator last took it out of service. It then counts
+    /// for <c>synchronous_mode_strict: auto</c>. Never set below feature level 11.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsCounted { get; init; }
+
     /// <summary>Whether an operator wants nobody to rely on it: neither clients nor commits.</summary>
     [JsonIgnore] public bool IsSetAside => Maintenance is not null || Fence is not null;
 

@@ -35,7 +35,7 @@ internal static class CrashRules
         // A restore, a major upgrade and a restart with its own timeout are no crashes.
         if (view.Data is PresentData { IsBackup: true } || view.State.HoldsPrimary || view.Memory.Actions.StartTimeoutMs is not null)
             return false;
-        return (!settings.SynchronousModeStrict || CanCommitAfterPromotion(view)) && ReplayBacklog(view.State) < SavedWalBytes;
+        return (!StrictRules.IsStrict(view.State) || CanCommitAfterPromotion(view)) && ReplayBacklog(view.State) < SavedWalBytes;
     }
 
     /// <summary>The most WAL that a winner would have to replay, in bytes; null if no failover without a loss is possible.</summary>
@@ -49,9 +49,8 @@ internal static class CrashRules
         return standbys.Max(static member => Lsn.Lag(member.Report.ReplayLsn, member.Report.ReceiveLsn));
     }
 
-    /// <summary>In strict and quorum mode, the winner's commits wait for standbys. This member cannot be a standby before its crash recovery ends.</summary>
+    /// <summary>In strict mode, the winner's commits wait for standbys. This member cannot be a standby before its crash recovery ends.</summary>
     private static bool CanCommitAfterPromotion(NodeView view) =>
-        SyncKeeper.NamesBeforePromotion(view.State.Settings) is { IsBlocked: false }
-        || view.State.Members.Values.Count(member => member.Name != view.Self && Fitness.WhyUnable(member) is null)
+        view.State.Members.Values.Count(member => member.Name != view.Self && Fitness.WhyUnable(member) is null)
             > view.State.Settings.SynchronousNodeCount;
 }

@@ -1,6 +1,6 @@
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
@@ -19,11 +19,10 @@ internal static class SyncDecisions
     internal static Decision? PrepareSynchronous(NodeView view, LeaderLease lease)
     {
         SyncState sync = view.State.Sync;
-        DynamicConfiguration settings = view.State.Settings;
-        if (!SyncKeeper.IsManaged(view.State) || SyncKeeper.NamesBeforePromotion(settings) is not { } wanted) return null;
+        if (!SyncKeeper.IsManaged(view.State) || SyncKeeper.NamesBeforePromotion(view) is not { } wanted) return null;
         // Availability comes first where the mode is not strict. Without a set no names were prepared, and to prove them takes checkpoints.
         bool goesAlone = sync.Leader is null || view.Memory.Sync.Failure.Length > 0 || view.Memory.Sync.BeforeAlone?.Epoch == lease.Epoch;
-        if (!wanted.IsBlocked || (!settings.SynchronousModeStrict && goesAlone))
+        if (!wanted.IsBlocked || (!StrictRules.IsStrict(view.State) && goesAlone))
         {
             // A wider set that was proposed to give leadership away may be on its way still: the next version rules it out.
             return sync.Leader == view.Self && sync.Standbys.IsEmpty && view.Memory.Sync.ProposedAt != sync.Version ? null

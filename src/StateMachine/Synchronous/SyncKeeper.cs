@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
@@ -109,16 +110,16 @@ public static class SyncKeeper
     /// The names with which a node is promoted. Where commits must never be acknowledged by the new primary alone they wait from the start, because PostgreSQL
     /// takes late notice of the first names. Null for the user's own.
     /// </summary>
-    internal static SyncNames? NamesBeforePromotion(DynamicConfiguration settings) => settings.SynchronousMode switch
+    internal static SyncNames? NamesBeforePromotion(NodeView view) => view.State.Settings.SynchronousMode switch
     {
         SynchronousMode.Off => null,
-        SynchronousMode.On when !settings.SynchronousModeStrict => SyncNames.None,
+        SynchronousMode.On when !StrictRules.IsStrict(view.State, view.Self) => SyncNames.None,
         _ => SyncNames.Blocked,
     };
 
     private static SetNames? OfStandby(NodeView view, NamesInForce names)
     {
-        SyncNames? wanted = NamesBeforePromotion(view.State.Settings);
+        SyncNames? wanted = NamesBeforePromotion(view);
         bool isSet = wanted is null
             ? !names.IsManaged
             : names.IsManaged && names.InForce == wanted.ToString() && (!wanted.IsBlocked || view.Memory.Sync.Proof?.Names == wanted);
@@ -164,7 +165,7 @@ public static class SyncKeeper
             Wanted = wanted,
             Barred = [.. ConnectionRules.Foreign(view).Union(SyncPolicy.InExcludedSites(view))],
             Count = settings.SynchronousNodeCount,
-            IsStrict = settings.SynchronousModeStrict,
+            IsStrict = StrictRules.IsStrict(view.State),
         });
         // Names that are not the cluster's count as none, and are replaced also when none are wanted.
         if (step is null && known is null) step = new ChangeNames(SyncNames.None);
@@ -218,10 +219,10 @@ public static class SyncKeeper
                     ? $"PostgreSQL to apply synchronous_standby_names: {view.Memory.Sync.Failure}"
                     : "PostgreSQL to apply synchronous_standby_names",
             AwaitStandbys { For.IsEmpty: false } await => $"{string.Join(", ", await.For)} to catch up with the primary",
-            _ => "an eligible synchronous standby; commits are blocked until then, because synchronous_mode_strict is on",
+            _ => "an eligible synchronous standby; commits are blocked until then, because synchronous mode is strict",
         };
         // The set in the log stays as it is then: it says who may lead, and not that anybody is there.
-        bool isAlone = settings.SynchronousModeStrict && wanted.IsEmpty;
+        bool isAlone = StrictRules.IsStrict(view.State) && wanted.IsEmpty;
         // A standby whose agent is gone may confirm commits all the same.
         bool isBlocked = isAlone && !PledgeRules.CanAcknowledge(view.Observed.Sync.Names, server);
         return new(settings.SynchronousNodeCount, confirmed, waiting,
@@ -254,6 +255,8 @@ public static class SyncKeeper
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
     public static string? WhyBlocked(SyncProgress progress, ServerView server, long nowMs) =>
         server is PrimaryServer && progress.BlockedSinceMs is { } since && nowMs - since >= ReportBlocked.AfterMs
-            ? "writes are blocked: no synchronous standby is available and synchronous_mode_strict is on; start or repair a standby"
+            ? "writes are blocked: no synchronous standby is available, and synchronous mode is strict; start or repair a standby, "
+                + $"or run '{StrictRules.ContinueAlone}' to commit on this host alone; a client that cancels a waiting commit, "
+                + "as Npgsql does after 30 s by default, is told of success, but a failover can lose that commit"
             : null;
 }

@@ -4,7 +4,6 @@ using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
-using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

@@ -62,6 +62,17 @@ internal sealed class HostLossCases(ProductionCluster production, ChaosNode prim
         Assert.True(await standby.IsPrimaryAsync(), $"the switchover failed: {answer}");
     }
 
+    /// <summary>One firewall rule cuts both standbys from the primary's port, and the clients keep writing.</summary>
+    public async Task PrimaryIsLostBehindAFirewallAsync()
+    {
+        await production.TakeSetChangesAsync();
+        cluster.Network.RefusePostgres(primary.Number);
+        await Wait.UntilAsync("a standby to take over", async () => await cluster.FindPrimaryAsync() is { } found && found != primary);
+        production.Lose(primary);
+        await production.ServesAsync();
+        Assert.DoesNotContain(await production.TakeSetChangesAsync(), static change => !change.Protects);
+    }
+
     /// <summary>With a witness, the only possible standby is the former primary.</summary>
     public async Task NewPrimaryIsLostAfterItsFirstCommitAsync()
     {

@@ -12,6 +12,7 @@ public sealed class HostLossTests
         (3, "NoStandbyFollows", static one => one.NewPrimaryIsLostBeforeAStandbyFollowsAsync()),
         (3, "SuccessorIsStopped", static one => one.SuccessorIsStoppedDuringItsPromotionAsync()),
         (3, "SilentHost", static one => one.SwitchoverBesideASilentHostAsync()),
+        (3, "Firewall", static one => one.PrimaryIsLostBehindAFirewallAsync()),
         (2, "AllHostsShutDownWithWitness", static one => one.AllHostsShutDownAsync()),
         (2, "FirstCommit", static one => one.NewPrimaryIsLostAfterItsFirstCommitAsync()),
         (2, "Interruption", static one => one.PrimaryHasNoNetworkForAMomentAsync()),

@@ -31,10 +31,10 @@ internal enum Work
 /// <param name="Victim">The index of that host.</param>
 internal sealed record HostLossCase(int Members, Work Work, int? Step = null, int Victim = 0)
 {
-    /// <summary>The settings of <c>init --production</c>.</summary>
+    /// <summary>The settings of <c>init</c>.</summary>
     public const string Settings = """
         {"ttl":9,"loop_wait":1,"primary_recovery_timeout":15,
-         "synchronous_mode":"quorum","synchronous_cross_site":"prefer_remote"}
+         "synchronous_mode":"quorum","synchronous_mode_strict":"auto","synchronous_cross_site":"prefer_remote"}
         """;
 
     /// <summary>Every cluster with every work, without a loss.</summary>

@@ -15,7 +15,8 @@ public sealed class DynamicConfigurationTests
         Assert.Equal((1_048_576, -1, 0), (read.MaximumLagOnFailover, read.MaximumLagOnSyncnode, read.MaxTimelinesHistory));
         Assert.Equal((300_000, 0, 0, 1_800_000), (read.PrimaryStartTimeoutMs, read.PrimaryStopTimeoutMs, read.PrimaryRaceBackoffMs, read.MemberSlotsTtlMs));
         Assert.Equal((SynchronousMode.Off, 1), (read.SynchronousMode, read.SynchronousNodeCount));
-        Assert.False(read.SynchronousModeStrict || read.FailsafeMode || read.CheckTimeline || read.Pause || read.IsStandbyCluster);
+        Assert.Equal(Strictness.Off, read.SynchronousModeStrict);
+        Assert.False(read.FailsafeMode || read.CheckTimeline || read.Pause || read.IsStandbyCluster);
         Assert.True(read.Postgresql.UseSlots);
         Assert.Null(read.Postgresql.UsePgRewind);
         Assert.Empty(read.Notices);

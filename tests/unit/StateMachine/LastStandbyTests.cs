@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 using static Patroni.Raft.UnitTests.StateMachine.RunningPrimary;
 
@@ -60,7 +61,7 @@ public sealed class LastStandbyTests
     [InlineData(true)]
     public void A_leaving_standby_stays_for_three_seconds_or_until_the_primary_has_stopped(bool primaryStops)
     {
-        primary.Report(static report => report with { TagsJson = MemberTags.WithoutSync("{}") });
+        primary.Report(static report => report with { TagsJson = MemberTags.WithoutSync("{}", FeatureLevels.SupportedFeatureLevel) });
         primary.Run(1_000);
         primary.IsShuttingDown = primaryStops;
         Assert.Equal(primaryStops ? null : 2_100, DropsAfterMs());

@@ -8,7 +8,7 @@ using Patroni.Raft.Cli.Sandbox.Relay;
 using Patroni.Raft.Postgres.Queries;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Sites;
+using Patroni.Raft.StateMachine.Members;
 
 namespace Patroni.Raft.Cli.Sandbox.Cluster;
 

@@ -37,15 +37,15 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
 
     public TimeSpan Ttl => TimeSpan.FromMilliseconds(Dynamic.TtlMs);
 
-    /// <summary>Reads a dynamic configuration, or the <c>bootstrap.dcs</c> of a node's file. Null gives the defaults.</summary>
+    /// <summary>Reads a dynamic configuration, or the <c>bootstrap.dcs</c> of a node's file. Null gives the default profile.</summary>
     /// <exception cref="CliException">The file is unreadable or invalid.</exception>
     public static SandboxSettings Read(string? file)
     {
         List<ConfigurationProblem> problems = [];
-        SettingMap given = file is null ? SettingMap.Empty : ConfigurationFiles.Read(file, problems) ?? throw Invalid(problems);
+        SettingMap given = file is null ? DefaultReplication.Profile : ConfigurationFiles.Read(file, problems) ?? throw Invalid(problems);
         if (given["bootstrap"] is not null || given["scope"] is not null)
         {
-            given = given.Find("bootstrap.dcs") as SettingMap ?? throw new CliException(
+            given = given.Find("bootstrap.dcs") is SettingMap ? DefaultReplication.ForFile(given) : throw new CliException(
                 $"{file} is a node's configuration without bootstrap.dcs. Use the output of 'patroni-raft show-config'.", 2);
         }
         List<ConfigurationProblem> ignored = [];
@@ -66,9 +66,11 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
             SettingMap inside = Keep(postgres.Section(section), $"postgresql.{section}.", static name => !IsOutside(name));
             postgres = postgres.With(section, SandboxLimits.Apply(inside, reduced));
         }
-        DynamicConfiguration dynamic = Parse(SettingJson.ParseObject(Defaults, problems)!.Merge(kept.With("postgresql", postgres)));
+        DynamicConfiguration dynamic = Parse(
+            DefaultReplication.Inherit(SettingJson.ParseObject(Defaults, problems)!, kept.With("postgresql", postgres)));
         int standbys = SandboxDirectory.NodeNames.Count - 1;
-        if (dynamic is { SynchronousMode: not SynchronousMode.Off, SynchronousModeStrict: true } && dynamic.SynchronousNodeCount > standbys)
+        if (dynamic is { SynchronousMode: not SynchronousMode.Off, SynchronousModeStrict: Strictness.On }
+            && dynamic.SynchronousNodeCount > standbys)
             throw new CliException($"{file}: synchronous_node_count must be at most {standbys}, the number of standbys in the sandbox.", 2);
         return new(dynamic, omitted)
         {

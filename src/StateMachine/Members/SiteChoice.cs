@@ -1,9 +1,8 @@
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine.Sites;
+namespace Patroni.Raft.StateMachine.Members;
 
 /// <summary>Applies <c>synchronous_cross_site</c> to the standbys of one primary.</summary>
 /// <param name="Mode">The setting.</param>
