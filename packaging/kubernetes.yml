@@ -21,6 +21,8 @@ data:
       data_dir: /var/lib/postgresql/raft
     bootstrap:
       dcs:
+        synchronous_mode: quorum
+        synchronous_mode_strict: auto
         postgresql:
           use_pg_rewind: true
       initdb:

@@ -1,6 +1,6 @@
 # The first of three nodes; the others have their own name and addresses, and the two other nodes in partner_addrs.
 # On every machine /etc/patroni-raft/main.yml, owned by postgres, mode 0600. Check it: patroni-raft --validate-config /etc/patroni-raft/main.yml
-# Replace all four passwords, with the same values on every machine. A new cluster does not start with this raft.password.
+# Replace all four passwords, with the same values on every machine. A new cluster does not start with these.
 scope: main
 name: node1
 restapi:
@@ -14,6 +14,8 @@ raft:
   password: make-one-with-patroni-raft-raft-password
 bootstrap:
   dcs:
+    synchronous_mode: quorum
+    synchronous_mode_strict: auto
     postgresql:
       use_pg_rewind: true
   initdb:

@@ -8,6 +8,5 @@ patroni_raft:
   vars:
     patroni_raft_package: "{{ query('fileglob', playbook_dir + '/../../artifacts/release/*_amd64.deb') | first }}"
     # For the cluster of docs/production.md:
-    # patroni_raft_production: true
     # patroni_raft_vip: 10.0.0.10/24
     # patroni_raft_backup_repo: /mnt/backups

@@ -172,6 +172,9 @@ public sealed record PostgresSettings
     /// <summary>Whether the agent provides the server's certificate.</summary>
     public bool HasManagedCertificate { get; init; }
 
+    /// <summary>Whether the cluster's managed TLS rejects logins without TLS.</summary>
+    public bool RequiresTls { get; init; }
+
     /// <summary>The path of a PostgreSQL binary, for example <c>pg_rewind</c>.</summary>
     public string Binary(string name)
     {

@@ -55,7 +55,7 @@ replace_first_host() {
 
 test_ansible() {
   printf '%s\n' 'patroni_raft:' '  hosts: {node3: {patroni_raft_witness: true}}' \
-    '  vars: {patroni_raft_production: true, patroni_raft_vip: 10.34.0.10/24, patroni_raft_backup_repo: /mnt/backups}' >"$dir/witness.yml"
+    '  vars: {patroni_raft_vip: 10.34.0.10/24, patroni_raft_backup_repo: /mnt/backups}' >"$dir/witness.yml"
   mkdir "$dir/ansible-backups"
   held 'ansible-lint finds nothing' lint_role
   held 'three more fresh hosts boot' boot_hosts --capability=CAP_NET_ADMIN --bind="$dir/ansible-backups:/mnt/backups"

@@ -182,7 +182,7 @@ public static class LocalConfigurationSchema
         DynamicConfigurationSchema.Root with
             { Key = "dcs", Description = "The initial dynamic configuration.", Places = Local, PlacesBelow = SettingPlaces.Dynamic },
         Of("method", SettingType.Text, "initdb, or the name of a custom method defined in this section.", "initdb", Local),
-        Of("initdb", SettingType.OptionList, "Options of initdb.", "", Local),
+        Of("initdb", SettingType.OptionList, "Options of initdb. The defaults are data checksums, peer authentication and SCRAM.", "", Local),
         Of("post_bootstrap", SettingType.Text, "Command run once after the first start, with the connection URL.", "", Local),
         Of("post_init", SettingType.Text, "Older name of post_bootstrap.", "", Local),
         Of("pg_hba", SettingType.TextList, "Older location of postgresql.pg_hba. Used if postgresql.pg_hba is empty.", "", Local),

@@ -57,6 +57,7 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
         return (Mode == TlsMode.Required ? RejectPlainLogins(settings) : settings) with
         {
             HasManagedCertificate = !isOwn,
+            RequiresTls = Mode == TlsMode.Required,
             Parameters = hasParameters ? settings.Parameters.SetItem("ssl", settings.Parameters.GetValueOrDefault("ssl", "on"))
                 : settings.Parameters.SetItems([new("ssl", "on"), new("ssl_cert_file", certificate), new("ssl_key_file", key)]),
             Replication = Secure(settings.Replication),

@@ -113,9 +113,9 @@ public static class ParameterCheck
             yield return Problem(node, isOwn ? "postgresql" : "bootstrap.dcs.postgresql", part, missing);
         }
 
-        if (settings.CustomBootstrap is null && Bootstrap.WhyNotTaken(settings) is { } reason)
+        if (settings.CustomBootstrap is null && InitdbArguments.WhyRefused(settings) is var (path, reason))
         {
-            yield return node.ProblemAt("bootstrap.initdb", reason, ConfigurationProblemKind.NotAllowedHere);
+            yield return node.ProblemAt(path, reason, ConfigurationProblemKind.NotAllowedHere);
         }
 
         foreach (var lockout in Lockout(node, settings)) yield return lockout;

@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Conditions;
-using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
 
@@ -8,13 +7,6 @@ public static class SecurityWarnings
 {
     /// <summary>The feature level from which members report the codes. Earlier versions would show them as a tag.</summary>
     public const int Level = 7;
-
-    // Includes those of the samples and manuals of earlier versions.
-    private static readonly string[] Samples =
-    [
-        "the-password-of-step-2", "the-password-of-the-group", "make-one-with-patroni-raft-raft-password",
-        "demo-only-make-one-with-patroni-raft-raft-password", "choose-an-api-password", "A-SECRET", "FIXME", "...",
-    ];
 
     /// <summary>The codes that apply to a node.</summary>
     public static IEnumerable<string> Of(NodeConfiguration node)
@@ -30,21 +22,13 @@ public static class SecurityWarnings
     /// <summary>The warnings of a node as lines for its log or a terminal.</summary>
     public static IEnumerable<string> Lines(NodeConfiguration node) => Of(node).Select(static code => $"{SecurityCodes.Message(code)} [{code}]");
 
-    /// <summary>Refuses a sample's password for a new group. A member, and a node that joins, must use what the group has.</summary>
-    public static IReadOnlyList<ConfigurationProblem> OfNewGroup(NodeConfiguration node) =>
-        node.Raft is { Password: { } password, Join.IsEmpty: true } && IsSample(password) && HostChecks.IsFirstStart(node)
-            ? [node.ProblemAt("raft.password", "comes from a sample and cannot be used for a new cluster: "
-                + "make one with 'patroni-raft raft password' and set it on all nodes", ConfigurationProblemKind.OutOfRange)]
-            : [];
-
-    private static bool IsWeak(string? password) => password is not null && (password.Length < SecurityCodes.ShortestPassword || IsSample(password));
-
-    private static bool IsSample(string password) => Samples.Contains(password.Trim(), StringComparer.OrdinalIgnoreCase);
+    private static bool IsWeak(string? password) =>
+        password is not null && (password.Length < SecurityCodes.ShortestPassword || PublishedPasswords.Contains(password));
 
     private static bool IsOpen(RestApiSettings api) =>
         !api.Listen.IsLoopback && api.VerifyClient == VerifyClient.None
-        && (api.Authentication is not { Password: { Length: > 0 } password } || IsSample(password)
-            || IsSample(api.Authentication.Second?.Password ?? ""))
+        && (api.Authentication is not { Password: { Length: > 0 } password } || PublishedPasswords.Contains(password)
+            || PublishedPasswords.Contains(api.Authentication.Second?.Password ?? ""))
         && (api.AllowlistIncludeMembers || api.Allowlist.IsEmpty || !api.Allowlist.All(IsLoopbackNetwork));
 
     private static bool IsLoopbackNetwork(string entry)

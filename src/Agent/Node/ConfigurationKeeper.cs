@@ -119,7 +119,11 @@ internal sealed partial class ConfigurationKeeper
     public (string Json, string? Problem) BootstrapConfig(ClusterState state, Observation seen)
     {
         string written = voter.Configuration.Current.Bootstrap.DynamicJson;
-        if (state.SystemIdentifier != 0 || seen.Data is not PresentData) return (written, null);
+        if (state.SystemIdentifier != 0) return (written, null);
+        // An adopted server can wait for standbys that only its own configuration files name.
+        if (seen is not { Status.SynchronousStandbyNames.Length: > 0, AreNamesManaged: not true })
+            written = SettingJson.Write(DefaultReplication.ForFile(voter.Configuration.Current.Document));
+        if (seen.Data is not PresentData) return (written, null);
         (string? cached, ConfigurationProblem? problem) = DynamicConfigurationCache.Read(instance.Settings.DataDir);
         if (cached is not null && seen.Server is ServerStopped) cached = WithRemotePrimary(cached, written);
         return (cached is null ? written : DynamicConfiguration.Patch(cached, """{"pause": null, "cluster_stopped": null}""") ?? cached, problem is null ? null

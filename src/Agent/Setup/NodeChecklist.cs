@@ -31,6 +31,12 @@ public static class NodeChecklist
             yield return Of("file-mode", "other users cannot read the configuration file", Warning,
                 (File.GetUnixFileMode(node.Source) & ForOthers) == 0 ? null : $"other users can read or change {node.Source}; set its mode to 0600");
         }
+        // Not among the cluster's conditions, which any client can read.
+        foreach (string path in PublishedPasswords.OfPostgres(node))
+        {
+            yield return new("authentication", Failed,
+                $"{path} comes from a sample, and PostgreSQL listens for other machines; see 'Change passwords' in docs/security.md");
+        }
         IEnumerable<string> directories = new[] { node.Raft.DataDirectory, node.Postgresql?.DataDirectory }.OfType<string>().Where(Directory.Exists);
         foreach (Finding finding in directories.Select(OfStorage).Distinct()) yield return finding;
     }

@@ -22,14 +22,10 @@ internal static class InheritedSettings
         "postgresql.parameters.archive_cleanup_command", "postgresql.parameters.recovery_end_command",
     ];
 
-    // backup setup then needs no restart.
-    private static readonly SettingMap IdleArchiver =
-        SettingJson.ParseObject("""{"postgresql": {"parameters": {"archive_mode": "on", "archive_command": "/bin/true"}}}""", [])!;
-
     /// <summary>The dynamic configuration of the new cluster.</summary>
     /// <param name="settings">The dynamic configuration of the backup.</param>
     /// <param name="isCopy">Whether the new cluster has another name, and runs beside the original.</param>
-    public static SettingMap Apply(SettingMap settings, bool isCopy) => Inherited(settings, isCopy).Merge(IdleArchiver);
+    public static SettingMap Apply(SettingMap settings, bool isCopy) => Inherited(settings, isCopy).Merge(BackupSettings.IdleArchiver);
 
     /// <summary>Two lines that name the inherited settings and the others.</summary>
     public static IEnumerable<string> Describe(SettingMap settings, bool isCopy)

@@ -44,6 +44,9 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
     private RebuildPlan plan = null!;
     private ArchiveInventory archive = null!;
 
+    /// <inheritdoc cref="StoredBackup.RequiresTls"/>
+    public bool? RequiresTls => Newest.RequiresTls;
+
     private StoredBackup Newest => plan.Backups[0];
 
     /// <summary>Chooses the backup and checks its WAL. Returns the PostgreSQL version.</summary>
@@ -67,7 +70,8 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
     {
         SettingMap bootstrap = shared.Section("bootstrap"), old = SettingJson.ParseObject(Newest.Configuration ?? "{}", []) ?? SettingMap.Empty;
         bool isCopy = source.Repository.Scope != scope;
-        SettingMap dynamic = InheritedSettings.Apply(bootstrap.Section("dcs").Merge(old), isCopy);
+        SettingMap dynamic = InheritedSettings.Apply(
+            Newest.Configuration is null ? bootstrap.Section("dcs") : DefaultReplication.Inherit(bootstrap.Section("dcs"), old), isCopy);
         inheritance = [.. InheritedSettings.Describe(old, isCopy)];
         SettingMap parameters = choice.Parameters.Aggregate(dynamic.Section("postgresql.parameters"), static (map, chosen) =>
             map.Entries.Select(static entry => entry.Key).Where(key => key.Equals(chosen.Key, StringComparison.OrdinalIgnoreCase))

@@ -9,7 +9,7 @@ internal static class HelpExamples
     public static IReadOnlyList<string> All { get; } =
     [
         "init main",
-        "init main --production --vip 10.0.0.10/24",
+        "init main --vip 10.0.0.10/24",
         "init main --adopt --address 10.0.0.1",
         "join TOKEN",
         "join --witness TOKEN",

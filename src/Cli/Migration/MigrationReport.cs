@@ -25,6 +25,11 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
     /// <summary>Timings that differ from Patroni's where nobody wrote them.</summary>
     private static readonly (string Key, string OfPatroni)[] OtherDefaults = [("ttl", "30"), ("loop_wait", "10"), ("retry_timeout", "10")];
 
+    /// <summary>A takeover keeps the mode, so the operator must know that an absent one loses commits.</summary>
+    private static readonly ConfigurationProblem ModeNotChosen = new(DefaultReplication.ModeKey,
+        "is not set, so a failover can lose commits; run 'patronictl edit-config -s synchronous_mode=true', "
+        + "or set it to false to keep asynchronous replication", ConfigurationProblemKind.Missing, 0, null);
+
     /// <summary>Judges a file in which the store was exchanged.</summary>
     /// <param name="old">Patroni's file.</param>
     /// <param name="written">The new one.</param>
@@ -54,7 +59,7 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
         dynamic = IgnoredSettings.OfDynamic(dynamic, ignored);
         (DynamicConfiguration? read, IReadOnlyList<ConfigurationProblem> wrong) = DynamicConfiguration.Parse(dynamic);
         ConfigurationProblem[] problems = [.. wrong.Select(static problem => SettingAdvice.For(DynamicConfigurationSchema.Root, problem)),
-            .. UnsupportedSettings.OfDynamic(dynamic)];
+            .. UnsupportedSettings.OfDynamic(dynamic), .. DefaultReplication.IsChosen(dynamic) ? [] : new[] { ModeNotChosen }];
         List<string> notices = [.. (read?.Notices ?? [])
             .Where(notice => !problems.Any(problem => notice.StartsWith(problem.Path + " ", StringComparison.Ordinal)))];
         notices.AddRange(ignored.Select(static warning => $"{warning.Path} {warning.Message}"));

@@ -45,7 +45,7 @@ internal sealed partial class Adoption
                     + $"If that agent and its guard are gone, delete {Path.GetDirectoryName(lease)}"
             : instance.Settings.GetValueOrDefault("synchronous_standby_names") is { Length: > 0 }
                 ? "it has synchronous_standby_names, so a promoted clone would wait for standbys outside the cluster. "
-                    + "Clear that parameter, and turn on synchronous_mode when the other nodes have joined"
+                    + "Clear that parameter. The cluster makes the nodes that join synchronous"
             : !instance.Notes.IsEmpty ? instance.Notes[0]
             : rules != Path.Combine(Path.GetDirectoryName(instance.Always["config_file"])!, "pg_hba.conf")
                 ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/migration.md"

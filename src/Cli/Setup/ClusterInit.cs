@@ -7,6 +7,7 @@ using Patroni.Raft.Cli.Backups;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Setup;
@@ -19,6 +20,10 @@ namespace Patroni.Raft.Cli.Setup;
 /// <summary>The arguments that only <c>init</c> has.</summary>
 internal sealed record InitRequest(string Scope, bool Adopts, string? Dsn, string? Locale)
 {
+    /// <summary>
+    /// Whether <c>--production</c> was given. It names the default, except where the clients' TLS is not known: after
+    /// an adoption, and after a rebuild from a backup that does not record it.
+    /// </summary>
     public bool IsProduction { get; init; }
 
     /// <summary>Whether the operator agrees that the clients of an adopted server need TLS from now on.</summary>
@@ -56,9 +61,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             throw new CliException($"{file} exists, but the Raft directory {node.Raft.DataDirectory} is empty. If this node has lost its disk, "
                 + "run 'patroni-raft join --replace TOKEN'. To create another cluster, move the file away first.");
         }
-        if (request.IsProduction && (node.Document.Find("bootstrap.dcs.synchronous_cross_site")
-            ?? node.Document.Find("bootstrap.dcs.synchronous_fast_failover")) is null)
-            throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require', and see docs/failover.md.");
+        if (request is { IsProduction: true, Adopts: true } && node.Tls?.Mode != TlsMode.Required)
+            throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require'.");
         if (request.StandbyOf is not null && node.Document.Find("bootstrap.dcs.standby_cluster") is null)
             throw new CliException($"{file} was made without --standby-of, and is not changed. Use 'patroni-raft demote-cluster'.");
         if (request.Vip is { } vip && !node.Vip.Addresses.Contains(vip))
@@ -130,10 +134,11 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
                 + "To leave that cluster, run 'patroni-raft raft remove NAME' there first.");
         }
 
-        SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
-        // A rebuilt cluster keeps the timings of its backup, and a standby cluster those of its source.
-        if (request.IsProduction) shared = shared.Merge(NodeFile.ProductionTimings()).Merge(NodeFile.FastCrashRecovery(postgres?.Major));
-        if (request.IsProduction && !adopts && source is null) shared = shared.Merge(NodeFile.Tuning()).Merge(NodeFile.Keepalives());
+        SettingMap profile = adopts ? Profile.Cluster
+            : Profile.Cluster.Merge(Profile.FastCrashRecovery(postgres!.Major)).Merge(BackupSettings.IdleArchiver)
+                .Merge(source is null ? Profile.EmptyServer() : SettingMap.Empty);
+        SettingMap shared = (adoption?.Settings(plan, secrets) ?? NewCluster(plan)).Merge(NodeFile.Dynamic(profile));
+        // A rebuilt cluster keeps the settings of its backup, and a standby cluster those of its source.
         if (source is not null) shared = source.AddSettings(shared.Merge(secrets));
         if (followed is not null)
         {
@@ -141,19 +146,16 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             if (saved is null && !Machine.IsEmpty(plan.RaftDirectory, except: TlsDirectory.Name)) throw EarlierNode(plan);
             draft.Save(SettingJson.Write(secrets));
             (shared, secrets) = (await followed.CopySettingsAsync(plan, cancellation), secrets.Without("postgresql"));
-            if (request.IsProduction && followed.Tls is null)
-                throw new CliException("--production needs managed TLS in the other cluster. Run 'patroni-raft tls enable' there.");
         }
-        if (request.IsProduction) shared = shared.Merge(NodeFile.Production(preparesArchive: !adopts));
         if (request.Vip is { } vip) shared = shared.Merge(NodeFile.Vip(vip, InterfaceFor(vip), plan.Postgres!.Port));
         if (request.Endpoint is { } endpoint) shared = shared.Merge(NodeFile.Endpoint(endpoint, plan.Postgres!.Port));
         // The node names itself, so that an empty Raft directory never becomes a second cluster.
         string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], shared.Merge(secrets));
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
         if (saved is null && !HostChecks.IsFirstStart(node)) throw EarlierNode(plan);
-        TlsState? tls = followed is null ? await NewTlsAsync(node, adopts, cancellation)
-            : request.IsProduction ? followed.Tls! with { Mode = TlsMode.Required }
-            : followed.Tls;
+        TlsState? tls = followed is not null ? followed.Tls
+            : adopts ? await AdoptedTlsAsync(node, cancellation)
+            : NewTls(isRequired: source is null || (source.RequiresTls ?? request.IsProduction));
         node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls));
         if (adoption is not null) report = await adoption.ReviewAsync(machine, node, cancellation);
         if (adoption is not null && request.IsProduction) await adoption.RequireTlsConsentAsync(machine, request.RejectsPlain, cancellation);
@@ -178,15 +180,23 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
     private static CliException EarlierNode(NodePlan plan) => new($"{plan.RaftDirectory} contains the Raft log of an earlier node. "
         + "Restore that node's configuration file, move the directory away, or use --raft-dir.");
 
-    /// <summary>An adopted server has clients, so its TLS changes only at the operator's request.</summary>
-    private async Task<TlsState?> NewTlsAsync(NodeConfiguration node, bool adopts, CancellationToken cancellation)
+    /// <summary>An adopted server has clients, which need TLS only at the operator's request.</summary>
+    private async Task<TlsState?> AdoptedTlsAsync(NodeConfiguration node, CancellationToken cancellation)
     {
-        if (adopts && !request.IsProduction) return null;
-        DynamicConfiguration dynamic = DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson);
-        if (adopts && await TlsReadiness.WhyRefusedAsync(AgentSettings.ForPostgres(node, dynamic), TlsMode.Required, cancellation) is { } refusal)
-            throw new CliException($"--production: {refusal}. Or adopt the server without --production.");
-        return new(1, request.IsProduction ? TlsMode.Required : TlsMode.Verified, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow));
+        PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson));
+        string? refusal = await TlsReadiness.WhyRefusedAsync(settings, request.IsProduction ? TlsMode.Required : TlsMode.Verified, cancellation);
+        if (request.IsProduction)
+            return refusal is null ? NewTls(isRequired: true) : throw new CliException($"--production: {refusal}. Or adopt the server without --production.");
+        // Most clients use TLS as soon as the server offers it, and other rules then apply to them.
+        if (!ManagedTls.IsOverridden(settings) && HbaRules.Parse(settings.PgHba).DependOnTls)
+            refusal ??= "pg_hba has hostssl or hostnossl lines, so TLS could change which clients may log in. Check those lines";
+        if (refusal is null) return NewTls(isRequired: false);
+        terminal.Error.WriteLine($"Warning: TLS stays as it is, because {refusal}. Then run 'patroni-raft tls enable'.");
+        return null;
     }
+
+    private static TlsState NewTls(bool isRequired) =>
+        new(1, isRequired ? TlsMode.Required : TlsMode.Verified, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow));
 
     private string InterfaceFor(VirtualAddress vip)
     {
@@ -207,11 +217,13 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             : $"TLS: {(node.Tls.Mode == TlsMode.Required ? "required" : "on, and optional for clients")}. 'patroni-raft tls show' prints the CA.";
         if (request.StandbyOf is var (token, _))
             yield return $"Standby cluster: follows {token.Scope}, and has its PostgreSQL logins, dynamic configuration and CA.";
-        if (request.IsProduction) yield return "Replication: quorum commit, preferring standbys in other sites.";
-        if (request.IsProduction && !adopts) yield return "Archiving: archive_mode is on, but WAL is discarded until you set up backups.";
+        bool isInherited = recovery is not null || request.StandbyOf is not null;
+        yield return !isInherited ? "Replication: quorum commit, preferring standbys in other sites. With three database nodes, it is strict."
+            : $"Replication: synchronous_mode is {SettingReader.Text(node.Document.Find("bootstrap.dcs.synchronous_mode"))}.";
+        if (!adopts) yield return "Archiving: archive_mode is on, but WAL is discarded until you set up backups.";
         if (request.Vip is { } vip) yield return $"Virtual IP: {vip} on {node.Vip.Interface}. PostgreSQL listens on all addresses.";
         if (request.Endpoint is { } endpoint) yield return $"Endpoint: {endpoint}. PostgreSQL and the REST API listen on all addresses.";
-        if (!request.IsProduction) yield break;
+        if (node.Tls is null) yield break;
         // An adopted server may keep its own certificate.
         yield return TlsSettings.EndpointOf(node) is { } address && !adopts
             ? $"Clients: {new ConnectionStrings([new(address, node.Postgresql!.ConnectAddress.Port)], ServerTrust.Verified).Libpq()}"

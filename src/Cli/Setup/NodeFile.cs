@@ -47,42 +47,8 @@ internal static class NodeFile
         return Map(("bootstrap", Map(("dcs", Timings().With("postgresql", postgres)), ("initdb", initdb))));
     }
 
-    /// <summary>
-    /// The timings of <c>--production</c>. The lease is the shortest that outlasts a snapshot which freezes the primary's
-    /// disk for 7 s. See docs/benchmarks.md.
-    /// </summary>
-    public static SettingMap ProductionTimings() => Map(("bootstrap", Map(("dcs", Map(
-        ("ttl", Number(9)), ("loop_wait", Number(1)), ("primary_recovery_timeout", Number(15)))))));
-
-    /// <summary>
-    /// Makes crash recovery flush each file system once, instead of every file. PostgreSQL can do that from version 14,
-    /// and Linux reports the write errors of syncfs() from version 5.8.
-    /// </summary>
-    public static SettingMap FastCrashRecovery(int? major) => major >= 14 && Environment.OSVersion.Version >= new Version(5, 8)
-        ? Map(("bootstrap", Map(("dcs", Map(("postgresql", Map(("parameters", Map(("recovery_init_sync_method", Text("syncfs")))))))))))
-        : SettingMap.Empty;
-
-    /// <summary>The settings of <c>--production</c>. Turning <c>archive_mode</c> on later would need a restart.</summary>
-    public static SettingMap Production(bool preparesArchive)
-    {
-        SettingMap dynamic = Map(("synchronous_mode", Text("quorum")), ("synchronous_cross_site", Text("prefer_remote")));
-        SettingMap archive = Map(("parameters", Map(("archive_mode", Text("on")), ("archive_command", Text("/bin/true")))));
-        return Map(("bootstrap", Map(("dcs", preparesArchive ? dynamic.With("postgresql", archive) : dynamic))));
-    }
-
-    /// <summary>Ends the session of a lost client host after two minutes, which frees its locks. Linux waits two hours.</summary>
-    public static SettingMap Keepalives() => Map(("bootstrap", Map(("dcs", Map(("postgresql", Map(("parameters", Map(
-        ("tcp_keepalives_idle", Number(60)), ("tcp_keepalives_interval", Number(10)), ("tcp_keepalives_count", Number(6)))))))))));
-
-    /// <summary>Turns on tuning. The number of workers must agree between the members, so the first node decides it.</summary>
-    public static SettingMap Tuning()
-    {
-        const int UsualWorkers = 8, OtherWorkers = 4;
-        int workers = Environment.ProcessorCount + OtherWorkers;
-        SettingMap dynamic = Map(("auto_tune", Flag(true)));
-        if (workers > UsualWorkers) dynamic = dynamic.With("postgresql", Map(("parameters", Map(("max_worker_processes", Number(workers))))));
-        return Map(("bootstrap", Map(("dcs", dynamic))));
-    }
+    /// <summary>A dynamic configuration as the section of a file.</summary>
+    public static SettingMap Dynamic(SettingMap settings) => Map(("bootstrap", Map(("dcs", settings))));
 
     /// <summary>The settings of <c>--vip</c>. Only a wildcard covers an address that arrives after PostgreSQL has started.</summary>
     public static SettingMap Vip(VirtualAddress address, string device, int port) => Map(

@@ -27,7 +27,8 @@ internal static class SetupVerbs
         var adopt = new Option<bool>("--adopt") { Description = "Take over the PostgreSQL primary that is running on this machine" };
         Option<string?> dsn = SetupOptions.Text("--dsn", "DSN", "With --adopt: connection string for a superuser (default: the local socket)");
         Option<string?> locale = SetupOptions.Text("--locale", "LOCALE", $"Locale of the new databases (default: {NodeFile.DefaultLocale})");
-        Option<bool> production = new("--production") { Description = "Require TLS, use quorum commit, and prepare WAL archiving" };
+        Option<bool> production = new("--production")
+        { Description = "The default profile. With --adopt: also reject clients without TLS" };
         Option<string?> vip = SetupOptions.Text("--vip", "CIDR", "Virtual IP address that follows the primary, such as 10.0.0.10/24");
         Option<string?> endpoint = SetupOptions.Text("--endpoint", "NAME", "Host name or address of the load balancer that clients use");
         Option<bool> rejectPlain = new("--reject-plain")

@@ -19,7 +19,7 @@ internal sealed class SourceCluster(JoinToken token, IReadOnlyList<Uri> addresse
     private const string OfSourceAlone = """
         {"backup": null, "pause": null, "cluster_stopped": null, "standby_cluster": null, "preferred_site": null,
          "postgresql": {"recovery_conf": null, "create_replica_methods": null, "create_replica_method": null,
-           "parameters": {"archive_command": "/bin/true", "archive_library": null, "restore_command": null}}}
+           "parameters": {"archive_library": null, "restore_command": null}}}
         """;
 
     private readonly ApiClient api = new([], Inspector.Anonymous, insecure: true, "");
@@ -69,8 +69,9 @@ internal sealed class SourceCluster(JoinToken token, IReadOnlyList<Uri> addresse
             ("host", Text(string.Join(',', servers.Select(static server => server.Host)))),
             ("port", Text(string.Join(',', ports.Distinct().Count() == 1 ? ports[..1] : ports))));
         SettingMap dynamic = SettingJson.ParseObject(DynamicConfiguration.Patch(json, OfSourceAlone)!, [])!;
+        dynamic = DefaultReplication.Inherit(SettingMap.Empty, WithoutPhysicalSlots(dynamic)).Merge(BackupSettings.IdleArchiver);
         return Map(
-            ("bootstrap", Map(("dcs", WithoutPhysicalSlots(dynamic).With("standby_cluster", remote)))),
+            ("bootstrap", Map(("dcs", dynamic.With("standby_cluster", remote)))),
             ("postgresql", Map(("authentication", inherited.Section("postgresql.authentication")))));
     }
 

@@ -4,10 +4,12 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Migration;
+using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -44,16 +46,32 @@ internal static class MigrateVerb
             Description = "After a return to Patroni: stop the guard and set aside the Raft log of the node that FILE "
             + "configures", HelpName = "FILE"
         };
+        var export = new Option<int?>("--export-for")
+        {
+            Description = "For a return to Patroni: print the dynamic configuration as this major version of Patroni reads it",
+            HelpName = "VERSION",
+        };
         var command = new Command("migrate",
             "Convert a Patroni configuration, or clean up after a return to Patroni")
-            { check, dynamic, output, leave };
-        command.SetAction((parsed, stop) => (parsed.GetValue(check), parsed.GetValue(leave)) switch
+            { check, dynamic, output, export, leave };
+        command.SetAction((parsed, stop) => (parsed.GetValue(check), parsed.GetValue(export), parsed.GetValue(leave)) switch
         {
-            ({ } file, null) => CheckAsync(file, parsed.GetValue(dynamic), parsed.GetValue(output), () => client.Open(parsed, file), terminal, stop),
-            (null, { } file) => LeaveAsync(file, terminal, stop),
-            _ => throw new CliException("Use either --check FILE or --leave FILE.", 2),
+            ({ } file, null, null) => CheckAsync(file, parsed.GetValue(dynamic), parsed.GetValue(output), () => client.Open(parsed, file), terminal, stop),
+            (null, { } major, null) => ExportAsync(major, () => client.Open(parsed), terminal, stop),
+            (null, null, { } file) => LeaveAsync(file, terminal, stop),
+            _ => throw new CliException("Use one of --check FILE, --export-for VERSION and --leave FILE.", 2),
         });
         root.Subcommands.Add(command);
+    }
+
+    private static async Task<int> ExportAsync(int major, Func<ClusterClient> open, Terminal terminal, CancellationToken cancellation)
+    {
+        if (major < 1) throw new CliException("--export-for needs a major version of Patroni, such as 4.", 2);
+        using ClusterClient cluster = open();
+        SettingMap settings = await cluster.ConfigAsync(cancellation);
+        ClusterState state = ReplicatedState.Parse((await cluster.Api.GetAsync("/state", cancellation)).Body);
+        terminal.Output.Write(YamlText.Block(PatroniExport.Of(state with { Config = new(SettingJson.Write(settings), 0) }, major)));
+        return 0;
     }
 
     private static async Task<int> CheckAsync(string file, string? dynamicFile, string? target, Func<ClusterClient> open, Terminal terminal,

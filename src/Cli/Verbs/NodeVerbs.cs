@@ -117,7 +117,7 @@ internal static class NodeVerbs
         NodeConfiguration? loaded = Load(request, terminal, static read =>
             [.. HostChecks.CheckInUse(read), .. HostChecks.CheckRights(read), .. ParameterCheck.OfStart(read), .. UserCommands.OfStart(read),
                 .. HostChecks.CheckWorkingDirectory(read),
-                .. SecurityWarnings.OfNewGroup(read)]);
+                .. PublishedPasswords.OfNewGroup(read)]);
         if (loaded is not { } configuration) return 1;
         if (configuration.Vip.Addresses.IsEmpty) HostNetwork.PassRightsOn();
 
@@ -132,7 +132,7 @@ internal static class NodeVerbs
         // A node that starts writes these to its log instead.
         if (warns && result.Configuration is { } node)
         {
-            foreach (var warning in SecurityWarnings.Lines(node).Concat(SecurityWarnings.OfNewGroup(node).Select(static one => one.ToString())))
+            foreach (var warning in SecurityWarnings.Lines(node).Concat(PublishedPasswords.OfNewGroup(node).Select(static one => one.ToString())))
                 terminal.Complain(LogLevel.Warning, "Warning: " + warning);
         }
 

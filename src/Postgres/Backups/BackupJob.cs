@@ -78,6 +78,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
             $"--type={type}", $"--pg1-port={address.Port}", $"--pg1-database={settings.Database}",
             "--no-expire-auto", $"--repo1-retention-full={BackupSettings.LargestRetention}",
             $"--annotation={RepositoryContents.MemberKey}={settings.Name}",
+            $"--annotation={RepositoryContents.TlsKey}={settings.RequiresTls}",
             $"--annotation={RepositoryContents.SegmentKey}={ParameterTranslation.SegmentBytesOf(settings.DataDir)}",
             .. config.Length > LongestAnnotation ? [] : (string[])[$"--annotation={RepositoryContents.ConfigurationKey}={config}"],
             .. isExtra ? (string[])[$"--annotation={RepositoryContents.ExtraKey}={NameText.Words(run.Cause)}"] : [],

@@ -14,7 +14,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
 {
     internal const string ConfigurationKey = "patroni-raft-config", SegmentKey = "patroni-raft-segment-size", ExtraKey = "patroni-raft-extra";
     internal const string MemberKey = "patroni-raft-member", RebuiltKey = "patroni-raft-rebuilt", MissingKey = "patroni-raft-missing";
-    internal const string UnrestorableKey = "patroni-raft-unrestorable";
+    internal const string UnrestorableKey = "patroni-raft-unrestorable", TlsKey = "patroni-raft-requires-tls";
     private const int Unreadable = 99, UsualSegmentBytes = 1 << 24;
 
     /// <summary>False if pgBackRest reports that no process on this host holds the backup lock.</summary>
@@ -77,6 +77,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
             IsFull = backup.GetProperty("type").ValueEquals("full"),
             IsExtra = Note(ExtraKey) is not null,
             Member = Note(MemberKey),
+            RequiresTls = bool.TryParse(Note(TlsKey), out bool isRequired) ? isRequired : null,
             MissingFiles = EncodedNote(MissingKey),
             Unrestorable = Note(UnrestorableKey)?.Split(',') ?? [],
             ClusterRebuilt = uint.TryParse(Note(RebuiltKey), out uint seconds) ? DateTimeOffset.FromUnixTimeSeconds(seconds) : null,

@@ -35,7 +35,6 @@ public abstract record BootstrapResult
 /// </summary>
 public sealed partial class Bootstrap(PostgresSettings settings, InstanceController controller, ILogger<Bootstrap> logger)
 {
-    private static readonly string[] ReservedOptions = ["pgdata", "nosync", "pwfile", "sync-only", "version"];
     private readonly ServerConfiguration configuration = new(settings);
 
     /// <summary>
@@ -124,20 +123,14 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     private Task<string?> InitializeAsync(CancellationToken cancellation) =>
         settings.CustomBootstrap is { } custom ? RunCustomAsync(custom, cancellation) : RunInitdbAsync(cancellation);
 
-    /// <summary>Why <c>bootstrap.initdb</c> is refused, or null.</summary>
-    public static string? WhyNotTaken(PostgresSettings settings) =>
-        settings.InitdbOptions.FirstOrDefault(
-            option => ReservedOptions.Contains(option.Name) || (option.Name == "username" && option.Value != settings.Superuser.Username)) is { } reserved
-            ? $"option '{reserved.Name}' is set by the agent; remove it" : null;
-
     private async Task<string?> RunInitdbAsync(CancellationToken cancellation)
     {
-        if (WhyNotTaken(settings) is { } reason) return $"bootstrap.initdb: {reason}";
+        if (InitdbArguments.WhyRefused(settings) is var (path, reason)) return $"{path}: {reason}";
+        int major = (await ServerBinaries.MajorVersionAsync(settings, cancellation)).Version ?? 0;
         string passwordFile = Path.Combine(settings.StateDirectory, "initdb-password");
         try
         {
-            List<string> arguments = ["-D", settings.DataDir, $"--username={settings.Superuser.Username}"];
-            arguments.AddRange(settings.InitdbOptions.Select(option => option.ToString()));
+            List<string> arguments = ["-D", settings.DataDir, .. InitdbArguments.Of(settings, major)];
             // Synced once at the end, together with everything else.
             arguments.Add("--no-sync");
             if (settings.Superuser.Password is not null)

@@ -30,7 +30,7 @@ internal sealed class SlotConsumers : IAsyncDisposable
         [
             Start(cluster, "pg_recvlogical", ChaosCluster.SuperuserPassword,
                 ["-d", $"host={primary.Address} user=postgres dbname=postgres", "-S", Feed, "--start", "-f", changes, "-F", "1", "-s", "1", "-o", "include-xids=0"]),
-            Start(cluster, "pg_receivewal", "replicator-secret", ["-d", $"host={primary.Address} user=replicator", "-S", Archive, "-D", wal, "-s", "1"]),
+            Start(cluster, "pg_receivewal", "replicator-of-test", ["-d", $"host={primary.Address} user=replicator", "-S", Archive, "-D", wal, "-s", "1"]),
         ];
     }
 

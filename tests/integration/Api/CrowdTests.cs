@@ -98,7 +98,7 @@ public sealed class CrowdTests(ITestOutputHelper output)
     public async Task Passwords_of_the_agents_environment_are_not_handed_on()
     {
         await using var cluster = new TestCluster(ClusterOptions.Calm with { DataNodes = 2, Witness = true });
-        foreach (TestNode node in cluster.Nodes) node.Prefix = ["env", "PGPASSWORD=not-the-right-one", "PATRONI_REPLICATION_PASSWORD=replicator-secret"];
+        foreach (TestNode node in cluster.Nodes) node.Prefix = ["env", "PGPASSWORD=not-the-right-one", "PATRONI_REPLICATION_PASSWORD=replicator-of-test"];
         await cluster.RunAsync(async () =>
         {
             // The replica is cloned and streams: what copied it logged in by the password file.

@@ -85,7 +85,7 @@ public sealed class HandRestoreTests(SharedCluster shared) : IClassFixture<Share
         string backup = Path.Combine(cluster.Root, "backup");
         await primary.SqlAsync("DROP TABLE IF EXISTS orders; CREATE TABLE orders AS SELECT generate_series(1, 100)");
         await PostgresByHand.ToolAsync(cluster, "pg_basebackup", "-D", backup, "-c", "fast", "--no-sync", "-d",
-            $"host=127.0.0.1 port={primary.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-secret");
+            $"host=127.0.0.1 port={primary.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-of-test");
         await primary.SqlAsync("SELECT pg_switch_wal()");
         await primary.SqlAsync("DELETE FROM orders");
         await cluster.PositionsReportedAsync();

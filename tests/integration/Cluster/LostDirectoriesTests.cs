@@ -32,7 +32,7 @@ public sealed class LostDirectoriesTests
             await primary.SqlAsync("CREATE TABLE t AS SELECT 1 AS i");
             Printed made = await Product.RunProgramAsync(cluster.Root, Path.Combine(Product.PostgresBinaries, "pg_basebackup"),
                 ["-D", backup, "-c", "fast", "-d",
-                    $"host=127.0.0.1 port={primary.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-secret"]);
+                    $"host=127.0.0.1 port={primary.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-of-test"]);
             Assert.True(made.ExitCode == 0, made.Error);
             await primary.SqlAsync("INSERT INTO t VALUES (2)");
             string segment = (string)(await primary.SqlAsync("SELECT pg_walfile_name(pg_switch_wal())"))!;

@@ -90,7 +90,7 @@ public sealed class PatroniSetupTests
             (TestNode primary, TestNode replica) = (await cluster.PrimaryAsync(), await cluster.ReplicaAsync());
             string backup = Path.Combine(cluster.Root, "backup");
             await PostgresByHand.ToolAsync(cluster, "pg_basebackup", "-D", backup, "-c", "fast", "-N", "-d",
-                $"host=127.0.0.1 port={primary.PostgresPort} user=replicator password=replicator-secret");
+                $"host=127.0.0.1 port={primary.PostgresPort} user=replicator password=replicator-of-test");
             await primary.SqlAsync("CREATE TABLE later AS SELECT generate_series(1, 10000)");
             await cluster.PositionsReportedAsync();
             await cluster.ConfigureAsync($$"""

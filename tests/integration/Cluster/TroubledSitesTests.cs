@@ -28,7 +28,7 @@ public sealed class TroubledSitesTests
             TestNode old = await first.PrimaryAsync();
             await old.SqlAsync("CREATE TABLE kept (i int)");
             Printed made = await Product.RunProgramAsync(first.Root, Path.Combine(Product.PostgresBinaries, "pg_basebackup"),
-                ["-D", backup, "-c", "fast", "-d", $"host=127.0.0.1 port={old.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-secret"]);
+                ["-D", backup, "-c", "fast", "-d", $"host=127.0.0.1 port={old.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-of-test"]);
             Assert.True(made.ExitCode == 0, made.Error);
             await using TestCluster second = await FedByAsync(archive, backup);
             await second.RunAsync(async () =>

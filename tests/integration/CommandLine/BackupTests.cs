@@ -353,7 +353,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
                 path_prefix = {Product.PostgresBinaries}
 
                 """);
-            File.WriteAllText(passwords, $"*:*:*:postgres:{TestCluster.SuperuserPassword}\n*:*:*:{TestCluster.ReplicationUser}:replicator-secret\n");
+            File.WriteAllText(passwords, $"*:*:*:postgres:{TestCluster.SuperuserPassword}\n*:*:*:{TestCluster.ReplicationUser}:replicator-of-test\n");
             File.SetUnixFileMode(passwords, UnixFileMode.UserRead | UnixFileMode.UserWrite);
             string barman = Environment.GetEnvironmentVariable("PATH")!.Split(':').Select(static directory => Path.Combine(directory, "barman"))
                 .First(File.Exists);

@@ -24,7 +24,7 @@ public sealed class ManagedTlsTests
     {
         int seconds = int.Parse(Environment.GetEnvironmentVariable("PATRONI_RAFT_TLS_SECONDS") ?? "0");
         (SetupNode first, SetupNode second, SetupNode witness) = (cluster["n1"], cluster["n2"], cluster["n3"]);
-        await cluster.MustAsync(["init", "main", "--production", "--no-start", .. first.Options]);
+        await cluster.MustAsync(["init", "main", "--no-start", .. first.Options]);
         first.Edit(Patient);
         first.Edit($$"""{"tls": {"certificate_lifetime": {{(seconds > 0 ? 60 : 30)}}, "names": ["db.example.com"]} }""");
         SetupNode[] all = await StartAsync(cluster);
@@ -90,7 +90,6 @@ public sealed class ManagedTlsTests
     {
         (SetupNode first, SetupNode second, SetupNode witness) = (cluster["n1"], cluster["n2"], cluster["n3"]);
         await cluster.MustAsync(["init", "main", "--no-start", .. first.Options]);
-        await cluster.RefusedAsync("without --production", ["init", "main", "--production", .. first.Options]);
         Directory.Delete(FilesOf(first).Location, recursive: true);
         first.Edit(Patient);
         first.Edit("""{"bootstrap": {"dcs": {"synchronous_mode": "quorum", "synchronous_fast_failover": true}}}""");

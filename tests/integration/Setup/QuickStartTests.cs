@@ -24,23 +24,22 @@ public sealed class QuickStartTests
         await cluster.RefusedAsync("used up", ["join", token, .. cluster["n4"].Options]);
         Assert.Empty(Directory.GetFiles(cluster.Root, "n4*"));
 
-        // A client without credentials changes nothing.
+        // A client without TLS and credentials changes nothing.
         foreach (SetupNode node in new[] { first, second, witness })
         {
             Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(node.File));
             foreach (string request in "PATCH /config,POST /switchover,POST /reload,POST /raft/tokens,POST /raft/inspection,DELETE /raft/members/n2".Split(','))
-                Assert.Equal(401, (await Rest.SendAsync(new(request.Split(' ')[0]), node.Api + request.Split(' ')[1], new JsonObject())).Status);
+                Assert.Equal(403, (await Rest.SendAsync(new(request.Split(' ')[0]), node.Api + request.Split(' ')[1], new JsonObject())).Status);
         }
         Assert.Equal("28P01", (await Assert.ThrowsAsync<PostgresException>(() => first.SqlAsync("SELECT 1", "Username=postgres;Password=guess"))).SqlState);
         Assert.Equal("on", await second.SqlAsync("SHOW data_checksums"));
         Assert.Equal("3", await first.SqlAsync("SELECT count(*) FROM pg_authid WHERE rolpassword LIKE 'SCRAM-SHA-256$%'"));
         Assert.DoesNotContain(first.Configuration.Postgresql!.Superuser.Password!, await File.ReadAllTextAsync(witness.File), StringComparison.Ordinal);
 
-        // The members verify each other, and scripts without the CA keep working.
+        // The members verify each other, and nothing works without TLS.
         Assert.Contains("sslmode=verify-full", await second.SqlAsync("SELECT conninfo FROM pg_stat_wal_receiver"));
-        Assert.Equal(202, await TlsClients.ReloadAsync(first, "http"));
-        Assert.Equal($"{first.Api}/patroni", (string?)(await first.GetAsync("/cluster")).Json!["members"]![0]!["api_url"]);
-        Assert.Equal(0, (await TlsClients.PsqlAsync(first, "sslmode=disable")).ExitCode);
+        Assert.NotEqual(202, await TlsClients.ReloadAsync(first, "http"));
+        Assert.NotEqual(0, (await TlsClients.PsqlAsync(first, "sslmode=disable")).ExitCode);
 
         // A repetition changes nothing, although the token is used up.
         string before = await File.ReadAllTextAsync(second.File);
@@ -49,9 +48,9 @@ public sealed class QuickStartTests
         Assert.Contains("0 failed", (await cluster.MustAsync("doctor", "-c", second.File)).Output, StringComparison.Ordinal);
 
         // The old primary returns with WAL that the new one lacks, so it needs pg_rewind with the generated role and rules.
-        await Wait.UntilAsync("the table on the replica", async () => await second.SqlAsync("SELECT to_regclass('t')::text") == "t");
+        await Wait.UntilAsync("a synchronous standby", async () => (await second.GetAsync("/quorum")).Status == 200);
         ProcessControl.Signal(int.Parse((await first.SqlAsync("SELECT pid FROM pg_stat_replication"))!), ProcessControl.SigStop);
-        await first.SqlAsync("INSERT INTO t VALUES (8)");
+        await first.SqlAsync("SET synchronous_commit = local; INSERT INTO t VALUES (8)");
         await first.CrashAsync();
         await Wait.UntilAsync("a failover", async () => (await second.GetAsync("/primary")).Status == 200);
         await cluster.RefusedAsync("failed   agent", "doctor", "-c", second.File);

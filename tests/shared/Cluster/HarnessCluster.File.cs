@@ -46,7 +46,7 @@ internal abstract partial class HarnessCluster<TNode>
           "bootstrap": {
             "dcs": {
               "ttl": {{options.Ttl}}, "loop_wait": {{options.LoopWait}}, "retry_timeout": {{options.RetryTimeout}},
-              "maximum_lag_on_failover": 104857600,
+              "maximum_lag_on_failover": 104857600, "synchronous_mode": false,
               "postgresql": {
                 "use_pg_rewind": true, "use_slots": true,
                 "parameters": { "max_connections": 50, "shared_buffers": "16MB", "wal_keep_size": "128MB", "max_wal_size": "256MB" },
@@ -59,8 +59,8 @@ internal abstract partial class HarnessCluster<TNode>
             "bin_dir": "{{options.PostgresBinaries}}",
             "authentication": {
               "superuser": { "username": "postgres", "password": "{{SuperuserPassword}}" },
-              "replication": { "username": "{{ReplicationUser}}", "password": "replicator-secret" },
-              "rewind": { "username": "rewind_user", "password": "rewind-secret" }
+              "replication": { "username": "{{ReplicationUser}}", "password": "replicator-of-test" },
+              "rewind": { "username": "rewind_user", "password": "rewind-of-test" }
             }
           },
           "nodes": {}

@@ -6,7 +6,7 @@ namespace Patroni.Raft.Tests.Shared;
 /// <content>What a node answers, over REST and SQL.</content>
 internal abstract partial class HarnessNode
 {
-    public const string SuperuserPassword = "postgres-secret";
+    public const string SuperuserPassword = "postgres-of-test";
 
     /// <summary>How long an answer of the REST API is waited for.</summary>
     protected virtual int AnswerSeconds => 10;

@@ -40,10 +40,10 @@ public sealed class SecurityWarningTests : IDisposable
         string text = File.ReadAllText(Path.Combine(ConfigurationFixture.RepositoryRoot, file)).Replace("\"", "");
         Assert.Matches(@"restapi:.*\n(.*\n){0,2} +authentication:", text);
         string password = "raft.password=" + Regex.Match(text, @"\n +password: (\S+)").Groups[1].Value;
-        Assert.Equal("raft.password", Assert.Single(SecurityWarnings.OfNewGroup(Load(password))).Path);
-        Assert.Empty(SecurityWarnings.OfNewGroup(Load(password, "raft.partner_addrs=[]", "raft.join=http://127.0.0.1:8009")));
+        Assert.Equal("raft.password", Assert.Single(PublishedPasswords.OfNewGroup(Load(password))).Path);
+        Assert.Empty(PublishedPasswords.OfNewGroup(Load(password, "raft.partner_addrs=[]", "raft.join=http://127.0.0.1:8009")));
         Directory.CreateDirectory(Path.Combine(fixture.Directory, "raft", "log"));
-        Assert.Empty(SecurityWarnings.OfNewGroup(Load(password)));
+        Assert.Empty(PublishedPasswords.OfNewGroup(Load(password)));
     }
 
     [Fact]

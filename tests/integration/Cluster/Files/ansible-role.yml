@@ -89,11 +89,11 @@ postgresql:
   authentication:
     replication:
       username: replicator
-      password: replicator-secret
+      password: replicator-of-test
       sslmode: prefer
     superuser:
       username: postgres
-      password: postgres-secret
+      password: postgres-of-test
       sslmode: prefer
 #    rewind:
 #      username: rewind_user

@@ -67,7 +67,7 @@ postgresql:
   authentication:
     superuser:
       username: postgres
-      password: 'postgres-secret'
+      password: 'postgres-of-test'
     replication:
       username: standby
       password: 'standby-secret'

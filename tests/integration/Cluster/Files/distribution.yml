@@ -84,10 +84,10 @@ postgresql:
       username: postgres
     replication:
       username: replicator
-      password: 'replicator-secret'
+      password: 'replicator-of-test'
     rewind:
       username: replicator
-      password: 'replicator-secret'
+      password: 'replicator-of-test'
   callbacks:
     on_start: /bin/true
     on_role_change: /bin/true

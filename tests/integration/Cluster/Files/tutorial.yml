@@ -49,10 +49,10 @@ postgresql:
     authentication:
         replication:
             username: replicator
-            password: replicator-secret
+            password: replicator-of-test
         superuser:
             username: postgres
-            password: postgres-secret
+            password: postgres-of-test
     parameters:
         unix_socket_directories: '.'
 

@@ -53,7 +53,7 @@ internal static class FeedCluster
 
     /// <summary>Starts pg_receivewal, which goes on by itself when its primary is gone.</summary>
     public static Task<Process> ReceiveWalAsync(TestCluster cluster, string slot, string directory) => StartAsync(cluster, slot, "pg_receivewal",
-        "replicator-secret",
+        "replicator-of-test",
         ["-d", Conninfo(cluster, $"user={TestCluster.ReplicationUser}"), "-S", slot, "-D", directory, "--synchronous"]);
 
     /// <summary>

@@ -117,8 +117,8 @@ internal sealed class PatroniAgents : IAsyncDisposable
           pgpass: {{node.Directory}}/pgpass
           authentication:
             superuser: {username: postgres, password: {{TestCluster.SuperuserPassword}}}
-            replication: {username: {{TestCluster.ReplicationUser}}, password: replicator-secret}
-            rewind: {username: rewind_user, password: rewind-secret}
+            replication: {username: {{TestCluster.ReplicationUser}}, password: replicator-of-test}
+            rewind: {username: rewind_user, password: rewind-of-test}
           parameters:
             shared_buffers: 16MB        # small machine
             password_encryption: scram-sha-256

@@ -14,7 +14,7 @@ internal static class PostgresByHand
             $"port = {node.PostgresPort}\nlisten_addresses = '127.0.0.1'\nunix_socket_directories = '{cluster.Root}'\nshared_buffers = "
                 + $"'16MB'\nmax_connections = 50\ncluster_name = 'sales'\n");
         await ToolAsync(cluster, "pg_ctl", "-D", node.DataDirectory, "-l", Path.Combine(node.Directory, "by-hand.log"), "-w", "start");
-        await node.SqlAsync($"CREATE ROLE {TestCluster.ReplicationUser} LOGIN REPLICATION PASSWORD 'replicator-secret'");
+        await node.SqlAsync($"CREATE ROLE {TestCluster.ReplicationUser} LOGIN REPLICATION PASSWORD 'replicator-of-test'");
     }
 
     /// <summary>The configuration that the product writes for a running PostgreSQL.</summary>
@@ -37,7 +37,7 @@ internal static class PostgresByHand
             $"raft.partner_addrs=[{string.Join(',', cluster.Nodes.Where(other => other != node).Select(other => other.RaftAddress))}]",
             $"postgresql.listen=127.0.0.1:{node.PostgresPort}", $"postgresql.connect_address=127.0.0.1:{node.PostgresPort}",
             $"postgresql.data_dir={node.DataDirectory}",
-            $"postgresql.pgpass={Path.Combine(node.Directory, "pgpass")}", "postgresql.authentication.replication.password=replicator-secret", .. more,
+            $"postgresql.pgpass={Path.Combine(node.Directory, "pgpass")}", "postgresql.authentication.replication.password=replicator-of-test", .. more,
         ];
         node.Start(file, [.. set.SelectMany(value => new[] { "--set", value })]);
     }

@@ -13,7 +13,7 @@ internal sealed class StandbyCopy(TestCluster cluster) : IAsyncDisposable
     public async Task CreateAsync(TestNode standby, bool usesSlot)
     {
         string source = $"host=127.0.0.1 port={standby.PostgresPort} "
-            + $"user={TestCluster.ReplicationUser} password=replicator-secret";
+            + $"user={TestCluster.ReplicationUser} password=replicator-of-test";
         await PostgresByHand.ToolAsync(cluster, "pg_basebackup", "-d", source, "-D", DataDirectory, "-c", "fast", "-N");
         await File.AppendAllLinesAsync(Path.Combine(DataDirectory, "postgresql.auto.conf"),
             [$"port = {port}", "wal_retrieve_retry_interval = 200", usesSlot ? "" : "primary_slot_name = ''"]);

@@ -33,7 +33,8 @@ internal static class UpgradedCluster
         try
         {
             await cluster.FormAsync();
-            if (cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"] is null && await cluster.PrimaryAsync() != cluster.Nodes[0])
+            if (cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"]?.ToString() is null or "false"
+                && await cluster.PrimaryAsync() != cluster.Nodes[0])
                 await cluster.SwitchOverAsync();
             await cluster.ReadyAsync();
             await scenario();

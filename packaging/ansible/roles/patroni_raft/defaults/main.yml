@@ -11,8 +11,7 @@ patroni_raft_package: ""
 # Whether this host is a witness, which votes and runs no PostgreSQL.
 patroni_raft_witness: false
 
-# Whether a new cluster is made with init --production, and its virtual IP, such as 10.0.0.10/24.
-patroni_raft_production: false
+# The virtual IP of a new cluster, such as 10.0.0.10/24.
 patroni_raft_vip: ""
 
 # The backup repository, and further options for backup setup. They apply only to a cluster without backup settings.

@@ -6,8 +6,7 @@
     - name: Create the cluster
       ansible.builtin.command:
         argv: >-
-          {{ ['patroni-raft', 'init', patroni_raft_scope] + (['--production'] if patroni_raft_production | bool else [])
-             + (['--vip', patroni_raft_vip] if patroni_raft_vip else [])
+          {{ ['patroni-raft', 'init', patroni_raft_scope] + (['--vip', patroni_raft_vip] if patroni_raft_vip else [])
              + patroni_raft_options + patroni_raft_init_options }}
       when: inventory_hostname == patroni_raft_first
       changed_when: true

@@ -1,0 +1,38 @@
+using Patroni.Raft.StateMachine.Configuration;
+using static Patroni.Raft.Cli.Generation.ConfigurationTemplate;
+
+namespace Patroni.Raft.Cli.Setup;
+
+/// <summary>The dynamic configuration that <c>init</c> gives a cluster.</summary>
+internal static class Profile
+{
+    /// <summary>
+    /// The settings of the agents, which an adopted server gets too. The lease is the shortest that outlasts a snapshot
+    /// which freezes the primary's disk for 7 s. See docs/benchmarks.md.
+    /// </summary>
+    public static SettingMap Cluster { get; } = DefaultReplication.Profile.Merge(
+        Map(("ttl", Number(9)), ("loop_wait", Number(1)), ("primary_recovery_timeout", Number(15))));
+
+    /// <summary>
+    /// Makes crash recovery flush each file system once, instead of every file. PostgreSQL can do that from version 14,
+    /// and Linux reports the write errors of syncfs() from version 5.8.
+    /// </summary>
+    public static SettingMap FastCrashRecovery(int major) => major >= 14 && Environment.OSVersion.Version >= new Version(5, 8)
+        ? Parameters(("recovery_init_sync_method", Text("syncfs")))
+        : SettingMap.Empty;
+
+    /// <summary>The settings of a server that has none of its own, as an adopted or a restored one has.</summary>
+    public static SettingMap EmptyServer()
+    {
+        const int UsualWorkers = 8, OtherWorkers = 4;
+        // The number of workers must agree between the members, so the first node decides it.
+        int workers = Environment.ProcessorCount + OtherWorkers;
+        // The session of a lost client host ends after two minutes, which frees its locks. Linux waits two hours.
+        SettingMap settings = Map(("auto_tune", Flag(true))).Merge(Parameters(
+            ("tcp_keepalives_idle", Number(60)), ("tcp_keepalives_interval", Number(10)), ("tcp_keepalives_count", Number(6))));
+        return workers > UsualWorkers ? settings.Merge(Parameters(("max_worker_processes", Number(workers)))) : settings;
+    }
+
+    private static SettingMap Parameters(params (string, SettingValue)[] parameters) =>
+        Map(("postgresql", Map(("parameters", Map(parameters)))));
+}
