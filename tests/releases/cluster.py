@@ -141,7 +141,7 @@ def running(program):
         "raft": {"password": "only-for-recording-a-release"},
         "restapi": {"authentication": {"username": "admin", "password": "admin-secret"}},
         "bootstrap": {"dcs": {
-            "ttl": 20, "loop_wait": 2, "retry_timeout": 5,
+            "ttl": 20, "loop_wait": 2, "retry_timeout": 5, "synchronous_mode": False,
             "postgresql": {
                 "use_pg_rewind": True,
                 "parameters": {"max_connections": 50, "shared_buffers": "16MB", "wal_level": "logical"},

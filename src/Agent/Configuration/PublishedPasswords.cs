@@ -25,17 +25,18 @@ public static class PublishedPasswords
             : [];
 
     /// <summary>
-    /// Refuses published passwords for a new cluster. A member, a node that joins, and the roles of existing data must
-    /// use the passwords that they have.
+    /// Refuses published passwords for a new cluster. A member, a node that joins, and a cluster with existing data
+    /// must use the passwords that their clients know.
     /// </summary>
     public static IReadOnlyList<ConfigurationProblem> OfNewGroup(NodeConfiguration node)
     {
         if (!node.Raft.Join.IsEmpty || !HostChecks.IsFirstStart(node)) return [];
+        bool hasData = node.Postgresql is { } postgres && DataDirectory.HasCluster(postgres.DataDirectory);
         IEnumerable<string> paths =
         [
             .. Contains(node.Raft.Password) ? ["raft.password"] : (string[])[],
-            .. node.RestApi.Listen.IsLoopback ? [] : Among(node, "restapi.authentication"),
-            .. node.Postgresql is { } postgres && DataDirectory.HasCluster(postgres.DataDirectory) ? [] : OfPostgres(node),
+            .. hasData || node.RestApi.Listen.IsLoopback ? [] : Among(node, "restapi.authentication"),
+            .. hasData ? [] : OfPostgres(node),
         ];
         return [.. paths.Select(path => node.ProblemAt(path, "comes from a sample and cannot be used for a new cluster: "
             + "make one with 'patroni-raft raft password' and set it on all nodes", ConfigurationProblemKind.OutOfRange))];

@@ -9,6 +9,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -121,8 +122,11 @@ internal sealed partial class ConfigurationKeeper
         string written = voter.Configuration.Current.Bootstrap.DynamicJson;
         if (state.SystemIdentifier != 0) return (written, null);
         // An adopted server can wait for standbys that only its own configuration files name.
-        if (seen is not { Status.SynchronousStandbyNames.Length: > 0, AreNamesManaged: not true })
-            written = SettingJson.Write(DefaultReplication.ForFile(voter.Configuration.Current.Document));
+        if (seen.Data is not PresentData || !new SynchronousNames(instance.Settings).AreSetByOperator())
+        {
+            written = SettingJson.Write(
+                DefaultReplication.ForFile(voter.Configuration.Current.Document, ClusterChecks.FirstConfigurationLevel(state)));
+        }
         if (seen.Data is not PresentData) return (written, null);
         (string? cached, ConfigurationProblem? problem) = DynamicConfigurationCache.Read(instance.Settings.DataDir);
         if (cached is not null && seen.Server is ServerStopped) cached = WithRemotePrimary(cached, written);

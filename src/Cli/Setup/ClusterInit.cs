@@ -61,8 +61,11 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             throw new CliException($"{file} exists, but the Raft directory {node.Raft.DataDirectory} is empty. If this node has lost its disk, "
                 + "run 'patroni-raft join --replace TOKEN'. To create another cluster, move the file away first.");
         }
-        if (request is { IsProduction: true, Adopts: true } && node.Tls?.Mode != TlsMode.Required)
-            throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require'.");
+        if (request is { IsProduction: true, StandbyOf: null } && !isNew && node.Tls?.Mode != TlsMode.Required)
+        {
+            throw new CliException($"{file} exists for a cluster that does not require TLS, and is not changed. Omit --production, "
+                + "or run 'patroni-raft tls enable --require' and see docs/failover.md.");
+        }
         if (request.StandbyOf is not null && node.Document.Find("bootstrap.dcs.standby_cluster") is null)
             throw new CliException($"{file} was made without --standby-of, and is not changed. Use 'patroni-raft demote-cluster'.");
         if (request.Vip is { } vip && !node.Vip.Addresses.Contains(vip))

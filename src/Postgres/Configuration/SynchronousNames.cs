@@ -21,6 +21,19 @@ public sealed class SynchronousNames(PostgresSettings settings)
     /// <summary>Whether the cluster set the names.</summary>
     public bool IsManaged => DurableFile.ReadOrNull(FilePath)?.Contains($"\n{Parameter} = ", StringComparison.Ordinal) == true;
 
+    /// <summary>Whether the operator's own files name synchronous standbys. With unreadable files, no server starts.</summary>
+    public bool AreSetByOperator()
+    {
+        try
+        {
+            return ServerLayers.ValueOf(settings, Parameter, null) is { Length: > 0 };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>
     /// Makes the file where there is none, because PostgreSQL writes to its log at every reload that it misses it. One that is there, or comes meanwhile,
     /// stays as it is.

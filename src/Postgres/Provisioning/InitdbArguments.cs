@@ -17,11 +17,12 @@ public static class InitdbArguments
         if (settings.InitdbOptions.FirstOrDefault(option => ReservedOptions.Contains(option.Name)
             || (option.Name == "username" && option.Value != settings.Superuser.Username)) is { } reserved)
             return ("bootstrap.initdb", $"option '{reserved.Name}' is set by the agent; remove it");
-        bool hasOwnRules = !settings.In(isReplica: false).PgHba.IsEmpty || settings.Parameters.ContainsKey("hba_file")
-            || settings.InitdbOptions.Any(static option => option.Name is "auth" or "auth-host" or "auth-local");
-        string? role = hasOwnRules ? null
-            : settings.Superuser.Password is null && !(settings.UseUnixSocket && IsAdmittedAsPeer(settings)) ? "superuser"
-            : settings.Replication.Password is null && settings.BootstrapPgHba.IsEmpty ? "replication"
+        if (!settings.In(isReplica: false).PgHba.IsEmpty || settings.Parameters.ContainsKey("hba_file")) return null;
+        bool IsChosen(bool isLocal) =>
+            settings.InitdbOptions.Any(option => option.Name == "auth" || option.Name == (isLocal ? "auth-local" : "auth-host"));
+        bool admitsSuperuser = IsChosen(settings.UseUnixSocket) || (settings.UseUnixSocket && IsAdmittedAsPeer(settings));
+        string? role = settings.Superuser.Password is null && !admitsSuperuser ? "superuser"
+            : settings.Replication.Password is null && !IsChosen(isLocal: false) ? "replication"
             : null;
         return role is null ? null : ($"postgresql.authentication.{role}.password",
             "is missing, and the default rules of a new cluster ask for it; set a password, or write postgresql.pg_hba");

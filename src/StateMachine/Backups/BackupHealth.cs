@@ -41,7 +41,7 @@ public static class BackupHealth
     public static bool AwaitsSetup(ClusterState state, bool discardsWal)
     {
         if (state is not { IsStandbyCluster: false, Settings.Backup: { IsOn: false, IsDisabled: false } }) return false;
-        // An adopted server keeps its archive settings in its own files. As in init, synchronous_cross_site marks the profile.
+        // An adopted server keeps its archive settings in its own files. synchronous_cross_site marks the profile of init.
         if (discardsWal && state.Settings.Sites.CrossSite != CrossSiteMode.Any) return true;
         IReadOnlyDictionary<string, string> parameters = state.Settings.Postgresql.Parameters;
         return parameters.GetValueOrDefault("archive_mode") is "on" or "always" && !parameters.ContainsKey("archive_library")

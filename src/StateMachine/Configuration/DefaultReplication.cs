@@ -1,3 +1,5 @@
+using Patroni.Raft.StateMachine.Values;
+
 namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>
@@ -28,12 +30,13 @@ public static class DefaultReplication
     /// balancers that check <c>/sync</c> and <c>/async</c>.
     /// </summary>
     /// <param name="file">The node's file.</param>
-    public static SettingMap ForFile(SettingMap file)
+    /// <param name="featureLevel">The highest level that all members support.</param>
+    public static SettingMap ForFile(SettingMap file, int featureLevel = FeatureLevels.SupportedFeatureLevel)
     {
         SettingMap written = file.Section("bootstrap.dcs");
         if (IsChosen(written) || IsChosen(file.Without(ModeKey))) return written;
-        return written.With(ModeKey, new SettingScalar("true", SettingScalarKind.Boolean))
-            .With(StrictKey, written[StrictKey] ?? Profile[StrictKey]!);
+        written = written.With(ModeKey, new SettingScalar("true", SettingScalarKind.Boolean));
+        return featureLevel < FeatureLevels.ProfileLevel ? written : written.With(StrictKey, written[StrictKey] ?? Profile[StrictKey]!);
     }
 
     /// <summary>The settings of a cluster that is made from another, with exactly the replication of that source.</summary>

@@ -43,6 +43,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>See <see cref="IsNoSyncFromAgent"/>. Never set below feature level 11.</summary>
     public const string AgentsNoSyncKey = "$nosync";
 
+    /// <summary>See <see cref="IsDelayed"/>. Never set below feature level 11.</summary>
+    public const string DelayedKey = "$delayed";
+
     private static readonly ConditionalWeakTable<MemberReport, MemberTags> Cache = [];
 
     /// <summary>Data center, zone or region that the node runs in (<c>site</c>); null when it does not say.</summary>
@@ -56,6 +59,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
 
     /// <summary>Whether the agent has added <c>nosync</c> for the moment, and the operator's tags do not have it.</summary>
     public bool IsNoSyncFromAgent { get; init; }
+
+    /// <summary>Whether the standby runs with <c>recovery_min_apply_delay</c>.</summary>
+    public bool IsDelayed { get; init; }
 
     /// <summary>See <see cref="CopyTurnKey"/>.</summary>
     public bool ClaimsCopyTurn { get; init; }
@@ -84,7 +90,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
     public static bool IsAgents(string key) =>
         key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey or DigestsKey or PathsKey
-            or AgentsNoSyncKey;
+            or AgentsNoSyncKey or DelayedKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
@@ -94,6 +100,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
 
     /// <summary>The tags of a node with whom a change feed would not go on for certain.</summary>
     public static string WithUnreadyFeeds(string json) => With(json, UnreadyFeedsKey);
+
+    /// <summary>The tags with <see cref="DelayedKey"/>.</summary>
+    public static string WithDelay(string json) => With(json, DelayedKey);
 
     /// <summary>The tags with <see cref="CopyTurnKey"/>.</summary>
     public static string WithCopyTurn(string json) => With(json, CopyTurnKey);
@@ -145,6 +154,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
                 SyncPriority = sync,
                 HasUnreadyFeeds = Flag(tags, UnreadyFeedsKey) == true,
                 IsNoSyncFromAgent = Flag(tags, AgentsNoSyncKey) == true,
+                IsDelayed = Flag(tags, DelayedKey) == true,
                 ClaimsCopyTurn = Flag(tags, CopyTurnKey) == true,
                 Site = tags.TryGetProperty(SiteKey, out JsonElement site) ? site.GetString() : null,
                 Vip = tags.TryGetProperty(VipKey, out JsonElement vip) ? vip.GetString() : null,

@@ -79,8 +79,9 @@ public static class StrictRules
         || state.Operation is { Kind: Operation.Restore, Step.Name: not Operation.RestoreReplicas }
         || (before is { Vacancy: not null, Handover.AcceptsDataLoss: true } && state.Leadership is Elected);
 
+    /// <summary>A delayed standby can need its whole delay to follow a new primary, whose commits would wait that long.</summary>
     private static bool IsReleased(ClusterState state, Member member) =>
-        member.Fence is not null || state.Upgrade?.KeptReserve == member.Name
+        member.Fence is not null || MemberTags.Of(member.Report).IsDelayed || state.Upgrade?.KeptReserve == member.Name
         || (state.Operation?.Step.TaskOf(member.Name) is { Kind: TaskKind.Reclone or TaskKind.RecloneFromLeader, IsOpen: true } task
             && task.Incarnation == member.Report.Incarnation);
 }

@@ -112,6 +112,8 @@ internal static class NodeReport
         string tags = known.Sync.LeavingSinceMs is null && DivergedDataRules.Reason(world) is null
             ? world.Report.TagsJson
             : MemberTags.WithoutSync(world.Report.TagsJson, world.State.FeatureLevel);
+        if (world is { Server: StandbyServer { AppliesLate: true }, State.FeatureLevel: >= FeatureLevels.ProfileLevel })
+            tags = MemberTags.WithDelay(tags);
         if (known.Slots.ClaimsCopyTurn) tags = MemberTags.WithCopyTurn(tags);
         return FeedSlots.AreUnready(world, known.Slots.Copies) ? MemberTags.WithUnreadyFeeds(tags) : tags;
     }

@@ -14,7 +14,7 @@ public sealed class DataChecksumTests
     public async Task The_procedure_needs_no_clone_and_an_upgrade_links_only_equal_members()
     {
         await using TestCluster cluster = await UpgradedCluster.CreateAsync(ClusterOptions.Calm, 15, 17, "postgresql/15/main");
-        await LeaveChecksumsOffAsync(cluster);
+        LeaveChecksumsOff(cluster);
         await cluster.FormAndRunAsync(async () =>
         {
             (TestNode first, TestNode second, TestNode third) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
@@ -53,7 +53,7 @@ public sealed class DataChecksumTests
     public async Task A_former_primary_that_differs_from_the_leader_is_kept_or_cloned_but_never_rewound()
     {
         await using var cluster = new TestCluster(new() { DataNodes = 2, Witness = true });
-        await LeaveChecksumsOffAsync(cluster);
+        LeaveChecksumsOff(cluster);
         await cluster.RunAsync(async () =>
         {
             await cluster.FormAsync();
@@ -77,14 +77,10 @@ public sealed class DataChecksumTests
         });
     }
 
-    private static async Task LeaveChecksumsOffAsync(TestCluster cluster)
+    private static void LeaveChecksumsOff(TestCluster cluster)
     {
         JsonArray options = cluster.Document["bootstrap"]!["initdb"]!.AsArray();
-        options.RemoveAt(options.Count - 1);
-        // From version 18 on, initdb turns them on by itself.
-        string programs = cluster.Document["postgresql"]!["bin_dir"]!.ToString();
-        if ((await Shell.MustAsync(Path.Combine(programs, "initdb"), "--help")).Contains("--no-data-checksums"))
-            options.Add("no-data-checksums");
+        options[^1] = "no-data-checksums";
         cluster.WriteFile();
     }
 

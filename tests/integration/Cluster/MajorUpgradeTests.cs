@@ -119,7 +119,7 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             string wal = Path.Combine(node.Directory, "wal");
             JsonArray initdb = [new JsonObject { ["encoding"] = "UTF8" }, new JsonObject { ["locale"] = "C.UTF-8" }, new JsonObject { ["wal-segsize"] = "4" },
                 new JsonObject { ["waldir"] = wal }];
-            if (hasChecksums) initdb.Add("data-checksums");
+            initdb.Add(hasChecksums ? "data-checksums" : "no-data-checksums");
             cluster.Document["nodes"]![node.Name]!["bootstrap"] = new JsonObject { ["initdb"] = initdb };
             cluster.Section(node)["basebackup"] = new JsonArray(new JsonObject { ["waldir"] = wal }, new JsonObject { ["checkpoint"] = "fast" });
             if (configDir is not null) cluster.Section(node)["config_dir"] = Path.Combine(node.Directory, configDir);

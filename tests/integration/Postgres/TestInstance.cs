@@ -54,7 +54,7 @@ public sealed class TestInstance : IAsyncDisposable
             PgHba = ["local all all scram-sha-256", "host all all 127.0.0.1/32 scram-sha-256", "host replication replicator 127.0.0.1/32 scram-sha-256"],
             Parameters = ServerParameters.Of(
                 [new("shared_buffers", "16MB"), new("max_connections", "300"), new("fsync", "off"), new("password_encryption", "scram-sha-256")]),
-            InitdbOptions = [new("encoding", "UTF8"), new("locale", "C")],
+            InitdbOptions = [new("encoding", "UTF8"), new("locale", "C"), new("no-data-checksums")],
         };
         Settings = change?.Invoke(settings) ?? settings;
         Configuration = new(Settings);

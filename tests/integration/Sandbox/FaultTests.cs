@@ -90,7 +90,7 @@ public sealed class FaultTests : IDisposable
         File.WriteAllText(Path.Combine(project.Root, "app.sh"), """
             set -e
             patroni-raft pause --wait
-            node=$(patroni-raft list -f tsv | awk -F'\t' '$4 == "Replica" { print $2; exit }')
+            node=$(patroni-raft list -f tsv | awk -F'\t' '$4 == "Quorum Standby" { print $2; exit }')
             sql() { psql -XqAt -h 127.0.0.1 -p "$(echo "$PGPORT" | cut -d, -f"${node#node}")" -d 'dbname=sandbox_workload target_session_attrs=any' -c "$1"; }
             sql 'SELECT pg_promote()'
             until [ "$(sql "SELECT count(*) FROM pulses WHERE node = '$node'")" -gt 5 ]; do sleep 0.2; done

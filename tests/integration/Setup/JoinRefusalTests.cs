@@ -76,6 +76,7 @@ public sealed class JoinRefusalTests
         await KillWhenAsync(cluster, () => Directory.Exists(first.RaftDirectory), ["init", "main", .. first.Options]);
         await KillWhenAsync(cluster, () => File.Exists(first.File), ["init", "main", .. first.Options]);
         await cluster.InitAsync(first);
+        await cluster.MustAsync("tls", "enable", "--allow-plain", "-c", first.File);
 
         // This attempt fails after it has spent the only use of the token.
         string token = await cluster.TokenAsync(first, "--uses", "1");

@@ -140,6 +140,7 @@ public sealed class ManagedTlsTests
         first.Edit(Patient);
         first.Edit($$"""{"restapi": {"certfile": "{{certificate}}", "keyfile": "{{key}}"}, "ctl": {"cacert": "{{authority.Certificate}}"} }""");
         string token = await cluster.InitAsync(first);
+        await cluster.MustAsync("tls", "enable", "--allow-plain", "-c", first.File);
 
         // Scripts for 0.3.0 install a certificate between init and join.
         await AlterAsync(first, $"SET ssl_cert_file = '{certificate}'", $"SET ssl_key_file = '{key}'");

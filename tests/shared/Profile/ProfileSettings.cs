@@ -46,7 +46,7 @@ internal static class ProfileSettings
         return settings;
     }
 
-    /// <summary>What <c>init --production</c> and <c>backup setup</c> would configure.</summary>
+    /// <summary>What <c>init</c> and <c>backup setup</c> would configure, as far as Patroni knows it.</summary>
     public static JsonNode ByHand(TlsFiles tls, BackupArchive archive)
     {
         string verified = $$""" "sslmode": "verify-ca", "sslrootcert": "{{tls.Authority}}" """;

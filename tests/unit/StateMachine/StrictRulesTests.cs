@@ -75,6 +75,16 @@ public sealed class StrictRulesTests
     }
 
     [Fact]
+    public void Delayed_standby_does_not_count_also_while_it_is_down()
+    {
+        TestCluster cluster = With("b", "c");
+        Report(cluster, "c", static report => report with { TagsJson = MemberTags.WithDelay("{}"), ReplicationState = "streaming" });
+        Assert.False(StrictRules.IsStrict(cluster.State));
+        Report(cluster, "c", static report => report with { TagsJson = "{}", ReplicationState = "" });
+        Assert.False(StrictRules.IsStrict(cluster.State));
+    }
+
+    [Fact]
     public void Excluded_site_does_not_count()
     {
         TestCluster cluster = With("b", "c");

@@ -11,6 +11,7 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
     // With mmap, dynamic shared memory is in the data directory, and a killed server leaves nothing in /dev/shm.
     private const string Defaults = """
         {
+          "backup": { "disabled": true },
           "postgresql": {
             "use_pg_rewind": true,
             "parameters": { "shared_buffers": "32MB", "wal_keep_size": "128MB", "dynamic_shared_memory_type": "mmap" },
