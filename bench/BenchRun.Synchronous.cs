@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Patroni.Raft.Bench;
 
-/// <summary>Synchronous replication with the timings that Patroni has when nothing is set; ours with <c>synchronous_fast_failover</c>.</summary>
+/// <summary>Synchronous replication with the timings that Patroni has when nothing is set.</summary>
 internal sealed partial class BenchRun
 {
     private const int FalseAlarms = 4;

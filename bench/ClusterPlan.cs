@@ -7,7 +7,7 @@ internal sealed record ClusterPlan(Timing Timing)
 {
     public int Nodes { get; init; } = 3;
 
-    /// <summary><c>synchronous_mode</c> (on or quorum), ours with <c>synchronous_fast_failover</c>; null for asynchronous replication.</summary>
+    /// <summary><c>synchronous_mode</c> (on or quorum); null for asynchronous replication.</summary>
     public string? SynchronousMode { get; init; }
 
     /// <summary>The name of the cluster.</summary>

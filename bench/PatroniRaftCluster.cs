@@ -16,11 +16,6 @@ internal sealed class PatroniRaftCluster(Workplace workplace, ClusterPlan plan, 
     protected override IEnumerable<string> AgentCommand(NodeAddress node)
     {
         var settings = Settings.Common(node, Plan, Workplace.PostgresBin);
-        if (Plan.SynchronousMode is not null)
-        {
-            settings["bootstrap"]!["dcs"]!["synchronous_fast_failover"] = true;
-        }
-
         if (Plan.Follows is { } primary)
         {
             settings["bootstrap"]!["dcs"]!["standby_cluster"] = new JsonObject { ["host"] = primary.Host, ["port"] = primary.PostgresPort };

@@ -167,8 +167,6 @@ internal sealed class Trial(Workplace workplace, SystemUnderTest system, Fault f
     {
         JsonNode Parse(string json) => JsonNode.Parse(json.Replace("$SHARED", Cluster.Directory).Replace("$DATA", node.DataDirectory))!;
         var dynamic = settings["bootstrap"]!["dcs"]!.AsObject();
-        // It is off by default, and Patroni has no equivalent.
-        dynamic.Remove("synchronous_fast_failover");
         if (Remote?.Nodes[0] is { } remote)
         {
             dynamic["standby_cluster"] = new JsonObject { ["host"] = remote.Host, ["port"] = remote.PostgresPort };

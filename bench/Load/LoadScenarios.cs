@@ -43,7 +43,6 @@ internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
         var primary = await ReadyAsync();
         isSynchronous = true;
         var patch = new JsonObject { ["synchronous_mode"] = true };
-        if (cluster is PatroniRaftCluster) patch["synchronous_fast_failover"] = true;
         if (plain is null) await ManagedCluster.ConfigureAsync(primary, patch);
     }
 

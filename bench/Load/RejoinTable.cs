@@ -2,7 +2,7 @@ using Patroni.Raft.Postgres.Directories;
 
 namespace Patroni.Raft.Bench.Load;
 
-/// <summary>The time until a crashed primary streams again after a fast failover, on an almost empty database.</summary>
+/// <summary>The time until a crashed primary streams again after a failover, on an almost empty database.</summary>
 internal sealed class RejoinTable(Workplace workplace)
 {
     private readonly List<(TimeSpan SinceCrash, TimeSpan SinceReturn, bool WasRewound)> runs = [];
@@ -49,7 +49,7 @@ internal sealed class RejoinTable(Workplace workplace)
 
     private void Print(int perCluster)
     {
-        Console.WriteLine($"{Report.Heading(workplace)}. Synchronous mode with fast failover, and {Timing.PatroniUsual}. "
+        Console.WriteLine($"{Report.Heading(workplace)}. Synchronous mode, and {Timing.PatroniUsual}. "
             + $"Each cluster has up to {perCluster} crashes.\n");
         Console.WriteLine("| Time until all standbys stream | Runs | Median | Maximum | Maximum against the median |");
         Console.WriteLine("|---|---|---|---|---|");

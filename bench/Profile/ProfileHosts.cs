@@ -40,7 +40,6 @@ internal sealed class ProfileHosts : ICluster, IDisposable
             ["retry_timeout"] = Settings.Number(timing.RetryTimeoutSeconds),
         };
         var isPatroni = system == SystemUnderTest.Patroni;
-        if (!isPatroni) dynamic["synchronous_fast_failover"] = true;
         return new() { Network = network, Dynamic = dynamic.ToJsonString(), StartOtherManager = isPatroni ? StartPatroni : null };
     }
 

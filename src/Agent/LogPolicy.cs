@@ -14,7 +14,7 @@ internal static class LogPolicy
     public static IReadOnlySet<string> Bookkeeping { get; } = new HashSet<string>
     {
         "action.look-again", "action.running", "election.look-again", "follow.mark", "init.mark", "init.register",
-        "leader.report-checkpointed", "leader.report-history", "lease.first-renewal", "pledge.report-first",
+        "leader.report-checkpointed", "leader.report-history", "lease.first-renewal", "pledge.removal",
     };
 
     /// <summary>The level of a decision whose rule has applied for the given time.</summary>

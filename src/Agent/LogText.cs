@@ -54,7 +54,7 @@ internal static class LogText
         ScheduleRestart or ClearRestart => "change of a scheduled restart",
         SetSyncState => "change of the synchronous set",
         ReportBlocked => "report of blocked commits",
-        PledgeDetached => "confirmation for fast failover",
+        PledgeDetached => "report of a disconnected standby",
         SetFailsafeTopology => "change of the failsafe topology",
         TellProxy => "report of a proxy update",
         HoldClients => "request to pause the poolers",

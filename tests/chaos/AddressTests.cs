@@ -9,7 +9,7 @@ namespace Patroni.Raft.ChaosTests;
 
 /// <summary>
 /// The addresses that follow the primary (<c>vip</c>), through every way in which they move or must not. CHAOS_FAULTS (4) says through how many faults,
-/// CHAOS_SEED (1) in which order; with CHAOS_FAST=1 a failover does not wait for the lease. Every other test here looks at them too.
+/// CHAOS_SEED (1) in which order. Every other test here looks at them too.
 /// </summary>
 [Collection(nameof(FaultCollection))]
 public sealed class AddressTests(FaultCluster shared)
@@ -28,15 +28,7 @@ public sealed class AddressTests(FaultCluster shared)
         var report = new Report();
         try
         {
-            if (Settings.Has("CHAOS_FAST"))
-            {
-                var options = new ChaosOptions
-                {
-                    Ttl = FaultCluster.Ttl.TotalSeconds, LoopWait = 0.8, RetryTimeout = 1.2, SynchronousMode = "on", FastFailover = true,
-                };
-                await ChaosCluster.RunAsync(options, cluster => StrikeAsync(cluster, new(cluster, new(), report.Say), report));
-            }
-            else await shared.RunAsync((cluster, striker) => StrikeAsync(cluster, striker, report));
+            await shared.RunAsync((cluster, striker) => StrikeAsync(cluster, striker, report));
         }
         catch (Exception e)
         {

@@ -159,24 +159,6 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Where_a_failover_does_not_wait_for_the_lease_only_commits_that_wait_for_nobody_may_overlap_and_no_longer_than_it()
-    {
-        History history = new()
-        {
-            Pulses = [new(new(0, 1), First), new(new(20, 21), Second), new(new(60, 61), First), new(new(500, 501), Second)],
-            LeaseNotAwaited = TimeSpan.FromMicroseconds(0.1),
-        };
-        MustFind(history);
-        MustFind(history with { LeaseNotAwaited = TimeSpan.Zero }, AnomalyKind.DoublePrimary);
-        MustFind(history with { Pulses = [.. history.Pulses, new(new(400, 401), First)] }, AnomalyKind.DoublePrimary);
-        MustFind(history with
-        {
-            Appends = [Acked(11, 1, 10, 11, First), Acked(12, 2, 30, 31, Second), Acked(13, 3, 60, 61, First)],
-            Final = new Dictionary<int, long[]> { [1] = [11, 12, 13] },
-        }, AnomalyKind.DoublePrimary);
-    }
-
-    [Fact]
     public void Neither_an_append_nor_a_read_of_an_unwatched_node_is_excused()
     {
         MustFind(new()

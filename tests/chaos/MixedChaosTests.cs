@@ -16,7 +16,7 @@ public sealed class MixedChaosTests
     /// <summary>
     /// CHAOS_MINUTES (0.5), CHAOS_SEED (28), CHAOS_NODES (3), CHAOS_TTL (4), CHAOS_LAYOUT (both, data, witness), CHAOS_ASYNC=1: commits wait for no standby,
     /// and then lost appends are told only, because an asynchronous failover may lose them by its nature. CHAOS_MODE (on, quorum): the product chooses the
-    /// synchronous standbys, and with CHAOS_FAST=1 a failover does not wait for the lease. RAFT_TRANSPORT (tcp, http). CHAOS_STRICT=1: being whole again in
+    /// synchronous standbys. RAFT_TRANSPORT (tcp, http). CHAOS_STRICT=1: being whole again in
     /// time is demanded, not only told.
     /// </summary>
     [Fact]
@@ -29,13 +29,13 @@ public sealed class MixedChaosTests
         var options = new ChaosOptions
         { Nodes = nodes, Ttl = ttl, LoopWait = Math.Max(0.5, ttl / 5), RetryTimeout = ttl * 0.3, Synchronous = synchronous, Failsafe = seed % 2 == 1 };
         string mode = Settings.Text("CHAOS_MODE", "");
-        if (mode.Length > 0) options = options with { SynchronousMode = mode, FastFailover = Settings.Has("CHAOS_FAST") };
+        if (mode.Length > 0) options = options with { SynchronousMode = mode };
         string layout = Settings.Text("CHAOS_LAYOUT", "both");
         var report = new Report();
         report.Say(
             $"tests/chaos/run --minutes {minutes.ToString(CultureInfo.InvariantCulture)} --seed {seed} --nodes {nodes} --ttl "
                 + $"{ttl.ToString(CultureInfo.InvariantCulture)} --layout "
-                    + $"{layout}{(synchronous ? "" : " --async")}{(mode.Length > 0 ? " --mode " + mode : "")}{(options.FastFailover ? " --fast" : "")} --transport {options.Transport}");
+                    + $"{layout}{(synchronous ? "" : " --async")}{(mode.Length > 0 ? " --mode " + mode : "")} --transport {options.Transport}");
         try
         {
             if (layout != "witness") await RunAsync(options, $"{nodes} data nodes", minutes * (layout == "both" ? 2.0 / 3 : 1), seed, report);
@@ -69,7 +69,6 @@ public sealed class MixedChaosTests
             await striker.RestAsync();
             await workload.MoreAsync(20);
             history = await workload.EndAsync();
-            if (cluster.Options.FastFailover) history = history with { LeaseNotAwaited = TimeSpan.FromSeconds(cluster.Options.Ttl) };
             Verdict verdict = Checker.Judge(history);
             Anomaly[] wrong = [.. verdict.Anomalies.Where(anomaly => cluster.Options.Synchronous || anomaly.Kind == AnomalyKind.DoublePrimary)];
             report.Say($"--- {layout}: judgement");

@@ -12,7 +12,7 @@ public sealed class PartitionTests
 {
     [Fact]
     public Task Idle_primary_beyond_a_partition_is_not_offered_beside_its_successor_and_then_serves_reads() =>
-        ChaosCluster.RunAsync(new() { SynchronousMode = "on", FastFailover = true }, async cluster =>
+        ChaosCluster.RunAsync(new() { SynchronousMode = "on" }, async cluster =>
     {
         ChaosNode old = await cluster.PrimaryAsync();
         await old.SqlAsync("CREATE TABLE kept AS SELECT 7 AS i");

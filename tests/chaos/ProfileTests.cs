@@ -18,7 +18,6 @@ public sealed class ProfileTests
     private static readonly string Mode = Settings.Text("CHAOS_PROFILE", "short");
     private static readonly int Seed = (int)Settings.Number("CHAOS_SEED", 1);
     private static readonly double Minutes = Settings.Number("CHAOS_MINUTES", 1);
-    private static readonly bool IsFast = Settings.Has("CHAOS_FAST");
 
     private readonly Slowness bounds =
         (Mode == "short" ? new(Archive: 7, Restore: 0.5, Checkpoint: 5, Login: 2, Latency: 0.1) : Slowness.Bounds)
@@ -37,7 +36,7 @@ public sealed class ProfileTests
     public async Task Production_profile_passes_its_oracle()
     {
         if (Mode != "short")
-            report.Say($"tests/chaos/run --profile {Mode} --minutes {Minutes} --seed {Seed} --ttl {Ttl} --slowness {bounds}{(IsFast ? " --fast" : "")}");
+            report.Say($"tests/chaos/run --profile {Mode} --minutes {Minutes} --seed {Seed} --ttl {Ttl} --slowness {bounds}");
         await using var cluster = new ChaosCluster(new()
         {
             Nodes = ProductionProfile.NodeCount, SynchronousMode = "quorum",
@@ -67,7 +66,6 @@ public sealed class ProfileTests
     private async Task RunAsync(ChaosCluster cluster, ProductionProfile profile)
     {
         await profile.StartAsync();
-        if (IsFast) await profile.PatchAsync("""{ "synchronous_fast_failover": true }""");
         cluster.CommandFile = cluster[1].ClusterFile;
         Say("the profile is ready");
         watch.Restart();
@@ -112,7 +110,6 @@ public sealed class ProfileTests
     private async Task<HarnessNode> LosePrimaryAsync(ChaosCluster cluster, ProductionProfile profile)
     {
         await profile.SlowDownAsync(new(Archive: bounds.Archive));
-        await profile.PatchAsync("""{ "synchronous_fast_failover": true }""");
         await profile.SwitchWalAsync(2);
         ChaosNode primary = await cluster.PrimaryAsync();
         Say($"{primary.Name} is lost");
@@ -140,8 +137,7 @@ public sealed class ProfileTests
             if (outage > bound && profile.Slowness with { Archive = 0 } == Slowness.None)
                 Fail([$"the outage exceeds {bound.TotalSeconds} s"]);
         }
-        // With fast failover, a cut-off primary serves reads and local commits until its lease ends (G3b). Otherwise G1 and G2 apply.
-        history = await workload.EndAsync() with { LeaseNotAwaited = TimeSpan.FromSeconds(IsFast ? Ttl : 0) };
+        history = await workload.EndAsync();
         Verdict verdict = Checker.Judge(history);
         report.Tell(verdict, workload.Ledger, []);
         Fail(verdict.Anomalies.Take(30));

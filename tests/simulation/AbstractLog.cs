@@ -100,7 +100,7 @@ internal sealed class AbstractLog(World world)
             if (!CanCommit) return;
             var reach = world.Nodes.Where(static node => node.IsConnected).ToDictionary(static node => node.Name.Value, node =>
                 world.Nodes.Where(other => other != node && world.CanReach(node, other)).Select(static other => other.Name.Value).ToImmutableHashSet());
-            if (RaftPlacement.BetterLeader(Leader!.Name.Value, State.Leader?.Value, reach, []) is { } better) Transfer(world.NodeOf(new(better))!);
+            if (RaftPlacement.BetterLeader(Leader!.Name.Value, State.Leader?.Value, reach) is { } better) Transfer(world.NodeOf(new(better))!);
         });
     }
 
@@ -121,9 +121,7 @@ internal sealed class AbstractLog(World world)
     public void Propose(SimNode from, CommandEnvelope envelope, long timeoutMs, Action<Outcome?> done)
     {
         var attempt = new Attempt(from, from.Life, group, envelope, world.Now + timeoutMs, done);
-        if ((envelope.Command is StandForElection
-            ? world.Nemesis.LateStandMs()
-            : envelope.Command is PledgeDetached ? world.Nemesis.LatePledgeMs() : null) is { } lateMs)
+        if (envelope.Command is StandForElection && world.Nemesis.LateStandMs() is { } lateMs)
         {
             // The one message is slow, and nobody sends another.
             world.After(lateMs, () => Arrive(attempt));
@@ -247,11 +245,6 @@ internal sealed class AbstractLog(World world)
             Mutation.LineageCheckOff when election => before with { Lineage = [] },
             Mutation.UnboundedLeaseExpired when envelope.Command is ExpireLeader && before.Lease is { Unbounded: true } lease =>
                 before with { Leadership = Replace(before.Leadership, lease with { Unbounded = false }) },
-            Mutation.PledgeTooFew when envelope.Command is PledgeDetached { IsWithdrawn: false } && before.Sync.Quorum > 0 =>
-                before with { Sync = before.Sync with { Quorum = before.Sync.Quorum - 1 } },
-            Mutation.SetChangedAfterPledge when envelope.Command is SetSyncState or RenewLeader && before.Lease is { Pledges: not null } lease =>
-                before with { Leadership = Replace(before.Leadership, lease with { Pledges = null }) },
-            Mutation.SetChangedAfterPledge when envelope.Id.Proposer == Recounting && envelope.Command is PledgeDetached former => Recounted(before, former),
             _ => before,
         };
         ApplyResult result = ClusterStateMachine.Apply(shown, envelope, nextIndex);
@@ -260,9 +253,6 @@ internal sealed class AbstractLog(World world)
         if (world.Options.Mutation == Mutation.RevertUnexplained) return result with { State = WithoutReverts(result.State) };
         if (ReferenceEquals(shown, before)) return result;
         if (!result.Outcome.IsAccepted) return ClusterStateMachine.Apply(before, envelope, nextIndex);
-        if (envelope.Command is PledgeDetached) return result with { State = result.State with { Sync = before.Sync, Members = before.Members } };
-        if (envelope.Command is SetSyncState or RenewLeader && world.Options.Mutation == Mutation.SetChangedAfterPledge)
-            return Keep(result, before.Lease!.Pledges!.Value);
         if (world.Options.Mutation == Mutation.FenceNotAsked)
             return result with { State = result.State with { Members = WithFences(result.State.Members, node => before.Members[node].Fence) } };
         return result with { State = result.State with { FailsafeTopology = before.FailsafeTopology, Lineage = before.Lineage } };
@@ -275,27 +265,6 @@ internal sealed class AbstractLog(World world)
     private static SyncState WithPresentData(ClusterState state) => state.Sync with
     {
         Standbys = [.. state.Sync.Standbys.Select(one => state.Members.TryGetValue(one.Node, out Member? now) ? new(one.Node, now.Report.Incarnation) : one)],
-    };
-
-    private const ulong Recounting = ulong.MaxValue - 1;
-
-    /// <summary>The set changed and the pledges stay; they are counted once more, by how many the new set needs.</summary>
-    private ApplyResult Keep(ApplyResult result, ImmutableArray<SyncMember> pledges)
-    {
-        LeaderLease lease = result.State.Lease! with { Pledges = pledges };
-        if (pledges.Length > result.State.Sync.Quorum)
-        {
-            var again = new PledgeDetached(lease.Epoch, pledges[0].Node, pledges[0].Incarnation, lease.LastSignIndex, false);
-            world.After(0, () => Commit(new(new(Recounting, (ulong)nextIndex), world.Now, again)));
-        }
-        return result with { State = result.State with { Leadership = Replace(result.State.Leadership, lease) } };
-    }
-
-    private static ClusterState Recounted(ClusterState state, PledgeDetached former) => state.Lease is not { Pledges: not null } lease ? state : state with
-    {
-        Leadership = Replace(state.Leadership, lease with { Pledges = null }),
-        Sync = state.Sync with { Standbys = [new(former.Node, former.Incarnation)], Quorum = 0 },
-        Members = state.Members.SetItem(former.Node, state.Members[former.Node] with { LastTouch = new(Recounting, 0) }),
     };
 
     public static Leadership Replace(Leadership leadership, LeaderLease lease) => leadership switch

@@ -90,7 +90,6 @@ internal sealed class BrokenRules(World world, SimNode node)
             Mutation.SlotsMovedToEnd =>
                 view.WithToldSlots([.. view.Observed.Slots.All.Select(static slot => new SlotPosition(slot.Name, new(ulong.MaxValue)))]),
             Mutation.IgnoredSlotsDropped => view.WithState(State with { Config = WithoutIgnoredSlots() }),
-            Mutation.FormerLeaseIgnored => view.WithFormerLeaseAtMs(long.MinValue / 2),
             Mutation.SynchronousSetNotHeld when view.Memory.Stall.Cause == StallCause.Unreachable && !StallRules.IsEstablished(view) =>
                 view.WithStall(StallTracker.None),
             Mutation.StuckSenderIgnored when view.Memory.Stall.Cause == StallCause.SenderStuck => view.WithStall(StallTracker.None),
@@ -107,8 +106,6 @@ internal sealed class BrokenRules(World world, SimNode node)
                 view.WithState(State with { Handover = new(HandoverKind.Failover, null, node.Name, null, null, 0) { AcceptsDataLoss = true } }),
             Mutation.NoReadOnlyRestart => view.WithUnrenewedSinceMs(null),
             Mutation.UnguardedLeads => view.WithGuardMissingSinceMs(null),
-            Mutation.SetChangedAfterPledge when State.Lease is { Pledges: not null } lease && lease.Holder == node.Name =>
-                view.WithState(State with { Leadership = AbstractLog.Replace(State.Leadership, lease with { Pledges = null }) }),
             _ => view,
         };
     }
@@ -155,9 +152,6 @@ internal sealed class BrokenRules(World world, SimNode node)
 
     /// <summary>Until when <c>/primary</c> answers, without an end.</summary>
     public long AnswerUntil(long fenceStartMs) => world.Breaks(Mutation.PrimaryAnsweredPastDeadline) ? long.MaxValue : fenceStartMs;
-
-    /// <summary>Whether <c>/primary</c> knows that the standbys have disconnected, without that knowledge.</summary>
-    public bool Silence(bool isSilenced) => isSilenced && !world.Breaks(Mutation.SilencedPrimaryOffered);
 
     private ConfigDocument WithoutIgnoredSlots() =>
         unguarded?.Version == State.Config.Version

@@ -58,7 +58,6 @@ internal sealed class CommitLedger(World world)
         if (isAlone && wasFull && state.FeatureLevel >= FeatureLevels.SynchronousLevel)
             throw new InvariantViolation("k", $"{node.Name} acknowledges {wal} alone, and the mode is strict");
         Wal acknowledged = new Wal(wal.Branch, Math.Min(wal.Length, released)).Whole;
-        world.Oracle.CheckSilent(node, acknowledged);
         if (!isAlone) CheckSecondCopy(node, acknowledged);
         else world.HostLoss?.AcknowledgedAlone(node);
         Acknowledge(acknowledged);

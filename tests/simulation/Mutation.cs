@@ -128,17 +128,6 @@ internal enum Mutation
     /// <summary>An election forgets the set: whoever stands may follow a winner that dies before its promotion.</summary>
     SetResetAtElection,
 
-    /// <summary>An election opens when one standby fewer has disconnected than must.</summary>
-    PledgeTooFew,
-    /// <summary>
-    /// The primary changes the set after a pledge, which outlives a renewal too, and whoever pledged for the former set counts in the new one.
-    /// </summary>
-    SetChangedAfterPledge,
-    /// <summary><c>/primary</c> offers a primary that can acknowledge nothing any more, until its lease ends.</summary>
-    SilencedPrimaryOffered,
-    /// <summary>Addresses are taken with the promotion although the lease of the former primary was not waited for.</summary>
-    FormerLeaseIgnored,
-
     // A second site.
     /// <summary>A timeline that the remote primary made is judged like one that a member was promoted to.</summary>
     RemoteTimelineDoubted,

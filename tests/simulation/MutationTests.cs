@@ -56,10 +56,6 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.FeedsNotHeldUp, Plot.Feeds, ["m"]),
         (Mutation.FeedbackNotAwaited, Plot.Copies, ["u"]),
         (Mutation.CopiesMovedToEnd, Plot.Copies, ["v"]),
-        (Mutation.PledgeTooFew, Plot.Pledges, ["f"]),
-        (Mutation.SetChangedAfterPledge, Plot.Pledges, ["f"]),
-        (Mutation.SilencedPrimaryOffered, Plot.Pledges, ["a"]),
-        (Mutation.FormerLeaseIgnored, Plot.Pledges, ["w"]),
         (Mutation.RemoteTimelineDoubted, Plot.SecondSite, ["o"]),
         (Mutation.StandbyLeaderPromoted, Plot.SecondSite, ["n"]),
         (Mutation.TokenNotAwaited, Plot.SecondSite, ["p"]),
@@ -109,7 +105,7 @@ public sealed class MutationTests(ITestOutputHelper output)
     {
         [Mutation.RetryWithNewCapture] = 93, [Mutation.UnboundedLeaseExpired] = 36, [Mutation.ArmedByObservation] = 117,
         [Mutation.StandWithUnknownEnd] = 36, [Mutation.MarkCheckOff] = 188, [Mutation.SyncPositionBeforeReload] = 47,
-        [Mutation.SetChangedAfterPledge] = 183, [Mutation.StaleStandCounted] = 635, [Mutation.RewindRunTwice] = 250,
+        [Mutation.StaleStandCounted] = 635, [Mutation.RewindRunTwice] = 250,
         [Mutation.HandPromotionElected] = 56, [Mutation.RemovedWithoutPermission] = 170,
         [Mutation.SetResetAtElection] = 78, [Mutation.RevertUnexplained] = 40, [Mutation.WalFilesTrusted] = 139,
     };

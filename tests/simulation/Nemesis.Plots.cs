@@ -32,7 +32,6 @@ internal sealed partial class Nemesis
             case Plot.Unprovable: LoseProof(); break;
             case Plot.HeldGuests: HoldGuest(); break;
             case Plot.Standbys or Plot.Feeds or Plot.Copies: DisturbStandbys(); break;
-            case Plot.Pledges: LosePrimary(); break;
             case Plot.SecondSite: DisturbSites(); break;
             case Plot.Orders: GiveOrders(); break;
             case Plot.Slots: DisturbSlots(); break;
@@ -46,9 +45,6 @@ internal sealed partial class Nemesis
 
     /// <summary>How long a stand is on its way when the plot wants it to be late: until after the next vacancy opened.</summary>
     public int? LateStandMs() => Plot is Plot.LateStands or Plot.Promises && world.Rng.Chance(0.35) ? world.Rng.Between(3000, 13_000) : null;
-
-    /// <summary>How long a pledge is on its way when the plot wants it to be late: the primary may be back, and so may the standby.</summary>
-    public int? LatePledgeMs() => Plot == Plot.Pledges && world.Rng.Chance(0.25) ? world.Rng.Between(20, 6000) : null;
 
     /// <summary>How long the checkpoint takes that an agent asked for.</summary>
     public int CheckpointMs() => world.Rng.Between(20, Plot == Plot.EarlyRejoins ? 8000 : 600);
@@ -129,38 +125,6 @@ internal sealed partial class Nemesis
         one.Pg.Restore(world.Rng.Between(1, 30));
         Say($"people restore a backup of {one.Name}, with {one.Pg.Wal}");
         world.After(world.Rng.Between(0, 1000), () => { if (!over) Crash(primary, world.Rng.Between(6000, 15_000)); });
-    }
-
-    private void LosePrimary()
-    {
-        if (Primary is not { Group: 0 } primary) return;
-        SimNode[] others = [.. world.Nodes.Where(node => node != primary && node.Group == 0)];
-        switch (world.Rng.Between(0, 9))
-        {
-            case 0: Crash(primary); break;
-            case 1: KillAgentAndServer(primary); break;
-            case 2: Patch(world.Rng.Pick(SynchronousPatches)); break;
-            case 3: DisturbStandbys(); break;
-            case 4:
-                foreach (SimNode node in others)
-                    if (world.Rng.Chance(0.5)) Unlink(node, primary, world.Rng.Between(500, 9000));
-                break;
-            case 5: Patch(world.Rng.Pick(FastFailoverPatches)); break;
-            default:
-                // With some of its standbys, so that it goes on acknowledging; it comes back before its lease is over, or after.
-                int forMs = world.Rng.Between(1500, 9000);
-                SimNode[] side = [primary, .. others.Where(node => world.Rng.Chance(node.HasPostgres ? 0.5 : 0.1)).Take((world.Nodes.Count - 1) / 2 - 1)];
-                Say($"{string.Join(' ', side.Select(static node => node.Name))} are cut off for {forMs} ms");
-                foreach (SimNode node in side) node.Group = 1;
-                world.After(forMs, () =>
-                {
-                    foreach (SimNode node in side) node.Group = 0;
-                    // It may reach the group, and not yet all of its standbys.
-                    foreach (SimNode node in others)
-                        if (!over && node.HasPostgres && world.Rng.Chance(0.4)) Unlink(node, primary, world.Rng.Between(200, 3000));
-                });
-                break;
-        }
     }
 
     /// <summary>Somebody was elected: the quorum may be lost before anybody hears of a promotion.</summary>

@@ -28,8 +28,6 @@ internal sealed partial class Nemesis(World world)
         """{"synchronous_node_count":1}""",
         """{"synchronous_node_count":2}""",
     ];
-    private static readonly string[] FastFailoverPatches = ["""{"synchronous_fast_failover":null}""", """{"synchronous_fast_failover":true}""",
-        """{"synchronous_fast_failover":true}"""];
     private bool over;
 
     /// <summary>Until when no further fault begins, so that a lasting one can have its effect.</summary>

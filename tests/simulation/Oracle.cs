@@ -21,10 +21,6 @@ internal sealed class Oracle(World world)
     private readonly Dictionary<CommandId, Wal> endAtStand = [];
     private readonly Dictionary<CommandId, long> committedAt = [];
     private readonly Dictionary<long, int> restarted = [];
-    /// <summary>
-    /// Former primaries whose lease may still run, and who can acknowledge nothing any more because their synchronous standbys have disconnected.
-    /// </summary>
-    private readonly HashSet<SimNode> silenced = [];
     /// <summary>Whom operators have fenced, by what they were answered.</summary>
     private readonly HashSet<NodeName> fenced = [];
     private Epoch newest;
@@ -33,9 +29,6 @@ internal sealed class Oracle(World world)
 
     public int Elections { get; private set; }
 
-    /// <summary>How often an election opened before the lease of the primary was over.</summary>
-    public int Silences { get; private set; }
-
     /// <summary>(a).</summary>
     public void CheckWriters()
     {
@@ -43,7 +36,7 @@ internal sealed class Oracle(World world)
         foreach (SimNode node in world.Nodes)
         {
             if (!node.HasPostgres) continue;
-            if (node.Pg.IsWritable && !node.HostIsFrozen && !silenced.Contains(node))
+            if (node.Pg.IsWritable && !node.HostIsFrozen)
             {
                 if (writer is not null && (writer.JustThawed || node.JustThawed)) world.Thawed();
                 else if (writer is not null && (writer.IsUnwatched | node.IsUnwatched)) world.LeftAlone();
@@ -56,7 +49,7 @@ internal sealed class Oracle(World world)
         }
     }
 
-    /// <summary>(w): the addresses that follow the primary are up at one node at most, also where an election did not wait for the lease.</summary>
+    /// <summary>(w): the addresses that follow the primary are up at one node at most.</summary>
     public void CheckAddresses()
     {
         SimNode? holder = null;
@@ -88,13 +81,6 @@ internal sealed class Oracle(World world)
         throw new InvariantViolation("o", $"{node.Name} loses {node.Pg.Wal} ({node.LastDecision?.Rule}: {node.LastDecision?.Reason})");
     }
 
-    /// <summary>(f): whoever lost so many synchronous standbys that another may be elected beside its lease acknowledges nothing more.</summary>
-    public void CheckSilent(SimNode node, Wal acknowledges)
-    {
-        if (silenced.Contains(node) && !(world.Commits.Acknowledged is { } known && acknowledges.IsPrefixOf(known)))
-            throw new InvariantViolation("f", $"{node.Name} acknowledges {acknowledges} after its synchronous standbys pledged to have disconnected");
-    }
-
     /// <summary>
     /// (h): with a lease without end, or carried by promises, a node is alone: nobody else has a proof that permits to write. And (b): nothing writes and
     /// nothing says "primary" beyond the deadline.
@@ -123,8 +109,7 @@ internal sealed class Oracle(World world)
         if (special is null) return;
         foreach (SimNode node in world.Nodes)
         {
-            // What is left of the lease of a primary that can acknowledge nothing permits nothing that matters.
-            if (node == special || !node.HasPostgres || !node.HostUp || node.HostIsFrozen || node.IsHeldBack || silenced.Contains(node) || !Permits(node))
+            if (node == special || !node.HasPostgres || !node.HostUp || node.HostIsFrozen || node.IsHeldBack || !Permits(node))
                 continue;
             throw new InvariantViolation("h", $"{special.Name} writes by {special.Held}, and {node.Name} has acquired {node.Held}");
         }
@@ -226,7 +211,6 @@ internal sealed class Oracle(World world)
         {
             if (happened.Event is LeaderElected elected) Elected(entry, elected);
             if (happened.Event is LeaderPromoted promoted) world.Nemesis.Recorded(promoted.Promotion.Node);
-            if (happened.Event is VacancyOpened { Reason: VacancyReason.StandbysDetached, FormerHolder: { } former }) Silenced(world.NodeOf(former)!);
         }
         CheckElectable(entry.Result.State);
     }
@@ -246,12 +230,6 @@ internal sealed class Oracle(World world)
         if (accepted is SetNodeMode { Mode: NodeMode.Fence } order) fenced.Add(order.Node);
         else if (accepted is EndNodeMode { Mode: NodeMode.Fence } end) fenced.Remove(end.Node);
         else if (accepted is RemovePeer removed) fenced.Remove(removed.Node);
-    }
-
-    private void Silenced(SimNode former)
-    {
-        Silences++;
-        silenced.Add(former);
     }
 
     private void Expired(LogEntry entry, LeaderLease lease)
@@ -288,7 +266,6 @@ internal sealed class Oracle(World world)
         if (fenced.Contains(elected.Winner)) throw new InvariantViolation("t", $"{elected.Winner} is fenced, and was elected");
         if (elected.Epoch.CompareTo(newest) <= 0) throw new InvariantViolation("d", $"epoch {elected.Epoch} follows {newest}");
         newest = elected.Epoch;
-        silenced.Remove(world.NodeOf(elected.Winner)!);
         foreach (SimNode other in world.Nodes)
         {
             if (other.Name != elected.Winner && other.Held is { ByPromises: true } && other.Pg.IsWritable && other.HostUp && !other.HostIsFrozen

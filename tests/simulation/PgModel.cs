@@ -616,7 +616,6 @@ internal sealed class PgModel(World world, SimHost host)
             NewestWal = Wal.Timeline,
             WalEnd = WalEnd,
             // Simulated WAL is small. Half of the data directories claim a long crash recovery, so that CrashRules applies.
-            RedoLsn = (Incarnation.Value & 2) == 0 ? new(1) : Wal.LsnOf(CheckpointAt),
         };
     }
 

@@ -30,11 +30,6 @@ internal enum Plot
     HeldGuests,
     /// <summary>Synchronous standbys come and go, the mode changes, data are replaced, and who is elected dies before or soon after the promotion.</summary>
     Standbys,
-    /// <summary>
-    /// Failover does not wait for the lease: primaries die, or are cut off with a part of their synchronous standbys and come back, and pledges are lost,
-    /// late, doubled and withdrawn.
-    /// </summary>
-    Pledges,
     /// <summary>The cluster follows another, which fails over by itself and is cut off; operators move the primary between the sites.</summary>
     SecondSite,
     /// <summary>As <see cref="Standbys"/>, with a consumer of a logical slot that follows every primary.</summary>

@@ -4,9 +4,7 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;
 
-/// <summary>
-/// Connections to another host: by them a synchronous standby finds out whether the primary is gone, and the primary whether a silent standby is.
-/// </summary>
+/// <summary>Connections to another host, by which the primary finds out whether a silent standby is gone.</summary>
 internal sealed class PrimaryReach(World world, SimNode node)
 {
     private const int ConnectTimeoutMs = 1_000;

@@ -35,7 +35,7 @@ internal sealed class SimNode : SimHost
     private bool turnDue;
     private bool fencing;
     private bool readsWal;
-    private bool isSilenced;
+    private bool isWithheld;
     private int timer;
     private long startedMs;
     private long? shutdownAtMs;
@@ -98,7 +98,7 @@ internal sealed class SimNode : SimHost
 
     /// <summary>What <c>/primary</c> answers now, from the agent's last knowledge.</summary>
     public bool AnswersAsPrimary =>
-        AgentUp && !IsFrozen && !IsInDoubt && HasPostgres && Pg.State == Processes.Primary && !isSilenced && State.Leadership is Led
+        AgentUp && !IsFrozen && !IsInDoubt && HasPostgres && Pg.State == Processes.Primary && !isWithheld && State.Leadership is Led
             && Held is { } held
             && HeldLease.AnswersAsLeader(State, Name, held.Epoch, Broken.AnswerUntil(held.FenceStartMs), LocalMs);
 
@@ -118,7 +118,7 @@ internal sealed class SimNode : SimHost
         BeginLife();
         turnDue = fencing = ShutdownRequested = false;
         Requests = RequestTracker.None;
-        (LastDecision, isSilenced) = (null, true);
+        (LastDecision, isWithheld) = (null, true);
         inFlight.Clear();
         Proposer = world.Rng.Next() >> 1;
         sequence = 0;
@@ -175,7 +175,7 @@ internal sealed class SimNode : SimHost
         world.Decisions.Add(Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
-        isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!)) || StallRules.IsDown(output.View!);
+        isWithheld = StallRules.IsDown(output.View!);
         Carry(Broken.Say(seen, output));
         Requests = Requests.Settle(output.View!.Report.State, State.Leader == Name, AnswersAsPrimary, seen.Server is PrimaryServer or StandbyServer, "");
         if (world.Backups.IsOn && AgentUp && HasPostgres && Log.IsCurrent) Backups.Turn();

@@ -38,7 +38,7 @@ internal sealed record SimOptions
 
     /// <summary>Whether the run breaks a rule of Apply itself, so that nodes that apply by themselves would differ from the log.</summary>
     public bool BreaksApply =>
-        Mutation is Mutation.PledgeTooFew or Mutation.SetChangedAfterPledge or Mutation.FenceNotAsked or Mutation.TopologyNotEnforced
+        Mutation is Mutation.FenceNotAsked or Mutation.TopologyNotEnforced
             or Mutation.LineageCheckOff or Mutation.UnboundedLeaseExpired or Mutation.HandPromotionElected or Mutation.RevertUnexplained;
 
     /// <summary>Virtual time within which a healed cluster must be whole again.</summary>
@@ -71,13 +71,6 @@ internal sealed record SimOptions
         """{"ttl":4,"loop_wait":0.5,"retry_timeout":1,"primary_start_timeout":5}""",
     ];
 
-    private static readonly string[] FastFailovers =
-    [
-        """{"ttl":6,"loop_wait":0.5,"retry_timeout":1,"primary_start_timeout":20,"synchronous_fast_failover":true}""",
-        """{"ttl":10,"loop_wait":1,"retry_timeout":1,"primary_start_timeout":5,"synchronous_fast_failover":true}""",
-        """{"ttl":8,"loop_wait":0.5,"retry_timeout":1,"primary_start_timeout":20,"failsafe_mode":true,"synchronous_fast_failover":true}""",
-    ];
-
     private static readonly string[] Timings =
     [
         """{"ttl":3,"loop_wait":0.5,"retry_timeout":1,"primary_start_timeout":20,"failsafe_mode":true}""",
@@ -106,8 +99,7 @@ internal sealed record SimOptions
     {
         SimOptions options = Shape(seed, mutation, plot);
         if (!options.Synchronous || plot is Plot.Sites or Plot.HostLoss) return options;
-        // Where every standby must answer, one that has disconnected is enough.
-        string mode = new Rng(seed ^ 0x5C5C).Pick(mutation is Mutation.PledgeTooFew or Mutation.SetChangedAfterPledge ? QuorumModes : SynchronousModes);
+        string mode = new Rng(seed ^ 0x5C5C).Pick(SynchronousModes);
         if (plot == Plot.CatchUp) mode = "\"synchronous_mode\":true,\"synchronous_mode_strict\":true";
         if (mutation == Mutation.None && !mode.Contains("strict", StringComparison.Ordinal) && new Rng(seed ^ 0xA070).Chance(0.5))
             mode += ",\"synchronous_mode_strict\":\"auto\"";
@@ -177,15 +169,6 @@ internal sealed record SimOptions
             Plot.Standbys or Plot.Backups => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false, Synchronous = true },
             Plot.Feeds => options with { BootstrapConfigJson = rng.Pick(ShortTimings)[..^1] + Feed, RaftTrouble = false, Synchronous = true },
             Plot.Copies => options with { BootstrapConfigJson = $"{rng.Pick(ShortTimings)[..^1]},\"member_slots_ttl\":8{Feed}", RaftTrouble = false, Synchronous = true },
-            Plot.Pledges => options with
-            {
-                // The primary keeps a standby on its side, and the others the quorum.
-                DataNodes = mutation == Mutation.None ? rng.Between(3, 5) : 3,
-                Witnesses = mutation == Mutation.None ? rng.Between(0, 1) * 2 : 2,
-                BootstrapConfigJson = rng.Pick(FastFailovers),
-                RaftTrouble = false,
-                Synchronous = true,
-            },
             Plot.SecondSite =>
                 options with { BootstrapConfigJson = rng.Pick(ShortTimings)[..^1] + "," + RemoteSite.Section[1..], RaftTrouble = false, Synchronous = false },
             Plot.BestCopy => options with

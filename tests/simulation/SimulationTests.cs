@@ -37,7 +37,7 @@ public sealed class SimulationTests(ITestOutputHelper output)
         var watch = Stopwatch.StartNew();
         List<SimResult> failed = [];
         var decided = new IReadOnlyDictionary<string, int>[count];
-        long entries = 0, elections = 0, branches = 0, looks = 0, led = 0, paused = 0, failsafe = 0, thaws = 0, unwatched = 0, heldBack = 0, silences = 0;
+        long entries = 0, elections = 0, branches = 0, looks = 0, led = 0, paused = 0, failsafe = 0, thaws = 0, unwatched = 0, heldBack = 0;
         // Without a limit, the thread pool adds threads for as long as a long run lasts, and each holds a world.
         Parallel.For(0, count, new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount }, index =>
         {
@@ -53,14 +53,13 @@ public sealed class SimulationTests(ITestOutputHelper output)
             Interlocked.Add(ref thaws, result.Thaws);
             Interlocked.Add(ref unwatched, result.Unwatched);
             Interlocked.Add(ref heldBack, result.HeldBack);
-            Interlocked.Add(ref silences, result.Silences);
             if (result.Violation is null) return;
             lock (failed) failed.Add(result);
         });
         output.WriteLine(
             $"{(plot == Plot.None ? "" : $"plot {plot}: ")}{count} seeds from {start} in {watch.Elapsed.TotalSeconds:0.0} s "
             + $"({count * 60 / watch.Elapsed.TotalSeconds:0} a minute): "
-            + $"{entries} entries, {elections} elections ({silences} before the end of a lease), {branches} lines of WAL, a primary during "
+            + $"{entries} entries, {elections} elections, {branches} lines of WAL, a primary during "
                 + $"{100 * led / Math.Max(1, looks)} % pause during {100 * paused / Math.Max(1, looks)} % and promises during "
                     + $"{100.0 * failsafe / Math.Max(1, looks):0.0} % of the time, "
             + $"{thaws} looks at a thawed host before its guard struck, {unwatched} at one that no agent had found yet and {heldBack} at one whose clocks "

@@ -13,7 +13,7 @@ internal sealed record SiteCase(string[] Layout, int Primary, int RaftLeader, st
 
     private static readonly string[] Modes =
     [
-        "\"synchronous_mode\":\"quorum\",\"synchronous_cross_site\":\"prefer_remote\",\"synchronous_fast_failover\":true",
+        "\"synchronous_mode\":\"quorum\",\"synchronous_cross_site\":\"prefer_remote\"",
         "\"synchronous_mode\":true",
         "\"synchronous_mode\":true,\"synchronous_cross_site\":\"prefer_remote\",\"synchronous_mode_strict\":true",
         "\"synchronous_mode\":\"quorum\"",

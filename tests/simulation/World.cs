@@ -7,7 +7,7 @@ namespace Patroni.Raft.Simulation;
 
 /// <summary>How one run ended.</summary>
 internal sealed record SimResult(SimOptions Options, InvariantViolation? Violation, ulong TraceHash, int Entries, int Elections, int Branches, int Looks,
-    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences,
+    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack,
     IReadOnlyDictionary<string, int> Decisions, string Report, IReadOnlySet<string> Losses,
     (int Steps, UnprotectedState? Excuse) HostLoss);
 
@@ -118,7 +118,7 @@ internal sealed class World
         bool isTold = violation is not null && (options.Told is [] || options.Told.Contains(violation.Invariant));
         if (isTold && !options.Traced) return Run(options with { Traced = true });
         return new(options, violation, world.Trace.Hash, world.Log.Entries.Count, world.Oracle.Elections, world.branches, world.looks, world.looksWithPrimary,
-            world.looksPaused, world.looksFailsafe, world.thaws, world.unwatched, world.heldBack, world.Oracle.Silences,
+            world.looksPaused, world.looksFailsafe, world.thaws, world.unwatched, world.heldBack,
             world.Decisions.Counts, violation is null ? "" : world.Report(violation), world.Operations.Losses,
             (world.HostLoss?.Steps ?? 0, world.HostLoss?.Excuse));
     }
@@ -214,7 +214,7 @@ internal sealed class World
         Oracle.CheckHolders();
         Oracle.CheckWriters();
         // Every other broken rule must be found by what it is about.
-        if (Options.Mutation is Mutation.None or Mutation.FormerLeaseIgnored) Oracle.CheckAddresses();
+        if (Options.Mutation is Mutation.None) Oracle.CheckAddresses();
         SlotOracle.Tick();
         if (Remote is not null) Oracle.CheckFollower();
         After(TickMs, Physics);

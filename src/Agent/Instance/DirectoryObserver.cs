@@ -339,7 +339,6 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
             SignalFiles.HasStandby(directory) || control.WasInRecovery, control.IsCleanShutdown, position)
         {
             WalEnd = walEnd is { } end ? new(newest > timeline ? newest : timeline, end) : null,
-            RedoLsn = control.CheckpointRedo,
             History = History(timeline),
             IsUnused = UnusedData.IsUnused(directory, control, self, incarnation),
             NewestWal = newest,

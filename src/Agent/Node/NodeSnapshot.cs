@@ -89,11 +89,6 @@ public sealed record NodeSnapshot
     public bool IsWitness { get; init; }
     /// <summary>How far the synchronous set is, on the primary of a synchronous cluster; null elsewhere.</summary>
     public SyncView? Synchronous { get; init; }
-    /// <summary>
-    /// Whether this primary can acknowledge nothing now, because too few of its synchronous standbys are connected or PostgreSQL does not say so, and another
-    /// may be elected before its lease ends (<c>synchronous_fast_failover</c>): <c>/primary</c> and <c>/leader</c> do not offer it then.
-    /// </summary>
-    public bool IsSilenced { get; init; }
     /// <summary>Whether this primary runs but does not serve clients, so that health checks fail.</summary>
     public bool IsStalled { get; init; }
     /// <summary>The sign of a stall that the member's status reports, which comes before <see cref="IsStalled"/>.</summary>

@@ -126,7 +126,6 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             IsRemoved = voter.Raft.IsRemoved,
             Upstream = (view.Server as StandbyServer)?.Upstream,
             Synchronous = SyncView.Of(known.Sync.Progress, now, view.UnixNowMs, seen.Status),
-            IsSilenced = PledgeRules.IsSilenced(view),
             IsStalled = StallRules.IsDown(view),
             Stall = stall is null ? StallCause.None : StallRules.ReportedCause(view),
             Log = voter.Backlog(),

@@ -16,9 +16,6 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
     /// <summary>A voter that stays silent is usually down, so the probes become rarer. The first ones may only open the connections.</summary>
     private const long EagerMs = 10_000, EagerPauseMs = 500, PauseMs = 5_000;
 
-    /// <summary>A move away from the primary's site is not urgent, and each attempt interrupts the Raft group.</summary>
-    private const long SettleMs = 5_000, RetryMs = 60_000;
-
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250), TransferLimit = TimeSpan.FromSeconds(10);
     private readonly Lock gate = new();
     private Task<ImmutableArray<(string From, string To)>>? survey;
@@ -40,7 +37,7 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
     public async Task RunAsync()
     {
         ImmutableArray<EndPoint> known = [];
-        (long nextMs, long leaveMs) = (0, BootClock.NowMs + SettleMs);
+        long nextMs = 0;
         while (!ending.IsCancellationRequested)
         {
             ImmutableArray<EndPoint> silent = CanProbe ? raft.SilentVoters : [];
@@ -52,22 +49,9 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
                 nextMs = BootClock.NowMs + (BootClock.NowMs - silence.SinceMs < EagerMs ? EagerPauseMs : PauseMs);
             }
 
-            if (!CanProbe || !raft.IsLeader || !silent.IsEmpty || !IsBesidePrimary())
-            {
-                leaveMs = BootClock.NowMs + SettleMs;
-            }
-            else if (BootClock.NowMs >= leaveMs)
-            {
-                await ReviewAsync([]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                leaveMs = BootClock.NowMs + RetryMs;
-            }
-
             await Task.Delay(LookInterval, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
-
-    private bool IsBesidePrimary() =>
-        RaftPlacement.ApartFromPrimary(cluster.Current.State) is { IsEmpty: false } apart && !apart.Contains(RaftAddress.Format(raft.SelfEndPoint));
 
     private async Task<ImmutableArray<(string From, string To)>> SurveyAsync()
     {
@@ -81,21 +65,17 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
     {
         long beganMs = BootClock.NowMs;
         Dictionary<string, ImmutableHashSet<string>> reach = await raft.ProbeFromAsync(raft.Members.Except([raft.SelfEndPoint, .. silent]), ending);
-        if (!silent.IsEmpty)
-        {
-            silence = silence.After(beganMs,
-                silent.Any(voter => reach.Values.Any(reached => reached.Contains(RaftAddress.Format(voter)))));
-            if (!silence.IsCutLink(BootClock.NowMs)) return;
-        }
+        silence = silence.After(beganMs,
+            silent.Any(voter => reach.Values.Any(reached => reached.Contains(RaftAddress.Format(voter)))));
+        if (!silence.IsCutLink(BootClock.NowMs)) return;
         string self = RaftAddress.Format(raft.SelfEndPoint);
         ImmutableHashSet<string> answered = await raft.ProbeAsync(ending);
         string[] lost = [.. raft.SilentVoters.Select(RaftAddress.Format).Except(answered)];
         reach[self] = [.. raft.Members.Select(RaftAddress.Format).Except([self, .. lost])];
         ClusterState state = cluster.Current.State;
         string? primary = state.Leader is { } leader ? state.Peers.GetValueOrDefault(leader)?.RaftAddress : null;
-        if (RaftPlacement.BetterLeader(self, primary, reach, RaftPlacement.ApartFromPrimary(state)) is not { } better) return;
-        if (lost.Length > 0) LogMoving(string.Join(", ", lost), better);
-        else LogLeavingSite(better);
+        if (RaftPlacement.BetterLeader(self, primary, reach) is not { } better) return;
+        LogMoving(string.Join(", ", lost), better);
         await raft.TransferAsync(RaftAddress.Parse(better), TransferLimit, ending);
     }
 
@@ -103,7 +83,4 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
         Message = "This node cannot reach the voters {Lost}, but {Better} reaches more of the group. Transferring the Raft leadership there. "
             + "Run 'patroni-raft raft status' to see the cut links")]
     private partial void LogMoving(string lost, string better);
-
-    [LoggerMessage(Level = LogLevel.Information, Message = "Transferring the Raft leadership to {Better}, so that the loss of the primary's site needs no Raft election")]
-    private partial void LogLeavingSite(string better);
 }

@@ -22,8 +22,7 @@ internal static class HealthRules
         // A restart of the agent would not help, so liveness is not affected.
         not HealthCheck.Liveness when view.Snapshot.IsStalled => false,
         HealthCheck.Primary => IsPrimary(view, nowMs),
-        // Patroni's leader key has one holder: where a failover does not wait for the lease, a former leader and the next may both have one for a while.
-        HealthCheck.Leader => view.Snapshot.HoldsLease(nowMs) && !view.Snapshot.IsSilenced,
+        HealthCheck.Leader => view.Snapshot.HoldsLease(nowMs),
         HealthCheck.StandbyLeader => IsStandbyLeader(view, nowMs),
         HealthCheck.Replica => IsReplica(view, nowMs, query) && HasTags(view, query),
         HealthCheck.ReadOnly => IsAnyLeaderOr(IsReplica(view, nowMs, query), view, nowMs) && HasTags(view, query),
@@ -39,7 +38,7 @@ internal static class HealthRules
     };
 
     /// <summary>The rule that keeps two primaries from being offered: only before the lease's deadline, only after the promotion is in the log.</summary>
-    private static bool IsPrimary(StatusView view, long nowMs) => view.Snapshot.IsPrimary(nowMs) && !view.Snapshot.IsSilenced;
+    private static bool IsPrimary(StatusView view, long nowMs) => view.Snapshot.IsPrimary(nowMs);
 
     private static bool IsStandbyLeader(StatusView view, long nowMs) =>
         view.IsStandbyCluster && view.Snapshot.HoldsLease(nowMs) && view.Role is PostgresRole.Replica or PostgresRole.StandbyLeader;

@@ -2,6 +2,7 @@ using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Operations;
@@ -23,6 +24,7 @@ internal static class ConfigCheck
 
         if (after is not null
             && (UnsupportedSettings.Refusal(after, before.Config.Json, command is PatchConfig ? json : null)
+                ?? FastFailoverRemoval.Refusal(after, before.Settings)
                 ?? UnsupportedSettings.RefusalDuringUpgrade(after, held, before.FeatureLevel)) is { } unsupported)
             return (after, Brief(unsupported));
 

@@ -16,8 +16,6 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
 
     private SandboxSettings Settings => cluster.Plan.Settings;
 
-    private bool IsFastFailover => Settings is { IsSynchronous: true, Dynamic.SynchronousFastFailover: true };
-
     public static async Task<RunResult> RunAsync(
         ClusterPlan plan, TestOptions options, IReadOnlyList<Fault> schedule, Action<string> say, CancellationToken cancellation)
     {
@@ -41,12 +39,8 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
     /// <summary>The worst anomaly that fails a run.</summary>
     /// <param name="anomalies">What the checker found.</param>
     /// <param name="forbidsLoss">False allows lost commits, and the stale reads and reused positions that follow from them.</param>
-    /// <param name="isFastFailover">
-    /// Allows stale reads (G3b). The relays accept an isolated primary's connections, so its <c>/primary</c> passes longer than in a real partition.
-    /// </param>
-    public static Failure? Judge(IReadOnlyList<Anomaly> anomalies, bool forbidsLoss, bool isFastFailover = false)
+    public static Failure? Judge(IReadOnlyList<Anomaly> anomalies, bool forbidsLoss)
     {
-        anomalies = [.. anomalies.Where(anomaly => !(isFastFailover && anomaly.Kind == AnomalyKind.StaleRead))];
         Anomaly[] lost = [.. anomalies.Where(static anomaly => anomaly.Kind == AnomalyKind.Lost)];
         if (anomalies.FirstOrDefault(static anomaly => anomaly.Kind == AnomalyKind.DoublePrimary) is { } split)
             return new(Failure.TwoPrimaries, $"Two primaries accepted writes: {split.Detail}.");
@@ -69,7 +63,7 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
                 failure = await RunCommandAsync(schedule, workload, cancellation);
                 await cluster.RecoverAsync(cancellation);
                 verdict = Check(await workload.EndAsync(cancellation));
-                failure = Judge(verdict.Anomalies, Settings.IsSynchronous || options.FailsOnLoss, IsFastFailover) ?? failure;
+                failure = Judge(verdict.Anomalies, Settings.IsSynchronous || options.FailsOnLoss) ?? failure;
             }
             catch (TimeoutException e)
             {
@@ -89,7 +83,7 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
     }
 
     private Verdict Check(History history) =>
-        Checker.Judge(history with { IsAsynchronous = !Settings.IsSynchronous, LeaseNotAwaited = IsFastFailover ? Settings.Ttl : TimeSpan.Zero });
+        Checker.Judge(history with { IsAsynchronous = !Settings.IsSynchronous });
 
     private async Task<bool> CreateDatabaseAsync()
     {

@@ -12,6 +12,7 @@ public static partial class ClusterStateMachine
     /// <summary>
     /// Of the set at most <c>quorum</c> standbys may be missing where a commit is acknowledged (<see cref="Synchronous.SyncPlan"/>). When more than that have
     /// disconnected, nothing can be acknowledged under this epoch any more, whatever the clock of its holder says, and an election need not wait for the lease.
+    /// Only logs of agents up to 0.6.0 have this command (<see cref="Synchronous.FastFailoverRemoval"/>).
     /// </summary>
     private static Outcome Pledge(ApplyContext context, PledgeDetached c)
     {

@@ -46,7 +46,7 @@ public static class PathPlan
             isServing && !state.IsNonVoter(self) && (path.Kind is PathKind.Proxy or PathKind.Balancer || state.Leader != self);
     }
 
-    /// <summary>The pause before the first round, in milliseconds. After a fast failover, the virtual IP waits for the former lease.</summary>
+    /// <summary>The pause before the first round, in milliseconds. The virtual IP waits for a former lease that may still run.</summary>
     public static long FirstPauseMs(ClusterState state) =>
         Math.Max(RehearsalTracker.FirstPauseMs, (state.Lease?.Former?.TtlMs ?? 0) + AnnounceMs);
 

@@ -65,9 +65,8 @@ public sealed record ReportBlocked(Epoch Epoch, bool IsBlocked) : Command
 }
 
 /// <summary>
-/// A synchronous standby that finds the primary gone has disconnected from it, and does not connect again before this is withdrawn; or it withdraws that. From
-/// feature level
-/// <see cref="FeatureLevels.PledgesLevel"/> on.
+/// A synchronous standby that finds the primary gone has disconnected from it, and does not connect again before this is withdrawn; or it withdraws that.
+/// Only agents up to 0.6.0 propose this command. Their logs must replay to the same state.
 /// </summary>
 /// <param name="Epoch">The leadership.</param>
 /// <param name="Node">The standby.</param>

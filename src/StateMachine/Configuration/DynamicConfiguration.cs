@@ -58,13 +58,8 @@ public sealed record DynamicConfiguration
     /// <summary>How long one operation is tried again.</summary>
     public long RetryTimeoutMs => Timings.RetryTimeoutMs;
 
-    /// <summary>
-    /// How often the lease is renewed, see <see cref="LeaseTimings.RenewalIntervalMs"/>, for Raft's default election timeout; more often where a failover need
-    /// not wait for its end.
-    /// </summary>
-    public long RenewalIntervalMs => Math.Min(
-        LeaseTimings.RenewalIntervalMs(TtlMs, LoopWaitMs, RetryTimeoutMs),
-        SynchronousFastFailover && SynchronousMode is not SynchronousMode.Off ? Limits.PledgeRenewalMs : long.MaxValue);
+    /// <summary>How often the lease is renewed, see <see cref="LeaseTimings.RenewalIntervalMs"/>, for Raft's default election timeout.</summary>
+    public long RenewalIntervalMs => LeaseTimings.RenewalIntervalMs(TtlMs, LoopWaitMs, RetryTimeoutMs);
 
     /// <summary>A replica further behind may not be elected.</summary>
     public long MaximumLagOnFailover { get; private init; } = DynamicConfigurationSchema.DefaultMaximumLagOnFailover;
@@ -96,9 +91,7 @@ public sealed record DynamicConfiguration
     /// <summary>The setting. With <see cref="Strictness.Auto"/>, the members decide whether the cluster is strict now.</summary>
     public Strictness SynchronousModeStrict { get; private init; }
 
-    /// <summary>
-    /// With synchronous replication: fail over as soon as the synchronous standbys of a lost primary have disconnected, before its lease ends.
-    /// </summary>
+    /// <summary>Whether the log counts the pledges of older agents. See <see cref="Synchronous.FastFailoverRemoval"/>.</summary>
     public bool SynchronousFastFailover { get; private init; }
 
     /// <summary>Number of synchronous standbys wanted.</summary>

@@ -75,8 +75,7 @@ public static partial class DynamicConfigurationRules
             notices.Add(fitted);
         }
 
-        if (read.RenewalIntervalMs < read.LoopWaitMs
-            && read.RenewalIntervalMs == LeaseTimings.RenewalIntervalMs(read.TtlMs, read.LoopWaitMs, read.RetryTimeoutMs))
+        if (read.RenewalIntervalMs < read.LoopWaitMs)
         {
             notices.Add($"loop_wait {SettingHints.Seconds(read.LoopWaitMs)} s leaves no reserve in ttl {SettingHints.Seconds(read.TtlMs)} s "
                 + $"with retry_timeout {SettingHints.Seconds(read.RetryTimeoutMs)} s: the lease is renewed every "
@@ -94,11 +93,6 @@ public static partial class DynamicConfigurationRules
         if (read.PrimaryRecoveryTimeoutMs > 0 && read.SynchronousMode == SynchronousMode.Off)
         {
             notices.Add("primary_recovery_timeout has no effect while synchronous_mode is off: primary_start_timeout applies");
-        }
-
-        if (read.SynchronousFastFailover && read.SynchronousMode == SynchronousMode.Off)
-        {
-            notices.Add("synchronous_fast_failover has no effect while synchronous_mode is off: a failover waits for the lease");
         }
 
         if (SettingReader.Boolean(read.Document["manage_synchronized_standby_slots"]) == true && !read.ManagesStandbySlots)

@@ -59,9 +59,8 @@ public static class DynamicConfigurationSchema
             Choice("synchronous_mode_strict",
                 "Block commits while no synchronous standby is available. A new cluster sets auto, which blocks them only if it has two standbys.",
                 ["auto"], "off", Dynamic, type: SettingType.BooleanOrChoice),
-            Of("synchronous_fast_failover", SettingType.Boolean,
-                "With synchronous_mode: fail over as soon as the synchronous standbys of a lost primary have disconnected, before the lease expires.",
-                "off", Dynamic),
+            Of("synchronous_fast_failover", SettingType.Boolean, "Obsolete. The agents remove the key, and refuse to turn it on.", "off", Dynamic)
+                with { NoEffect = "remove the key, and set a low ttl for a fast failover" },
             Ranged("synchronous_node_count", SettingType.Integer, "Number of synchronous standbys.", 1, 1000, "1", Dynamic),
             Choice("synchronous_cross_site", "Which sites provide the synchronous standbys, relative to the primary's site.",
                 ["any", "local_only", "remote_only", "prefer_local", "prefer_remote", "balanced"], "any", Dynamic),

@@ -50,7 +50,7 @@ public static class NodeDecisions
         new("The member is manually fenced.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Fenced(view))),
         new("A major upgrade keeps PostgreSQL stopped, or the member has the wrong major version.", UpgradeDecisions.Decide),
         new("An operator stopped the cluster.", ClusterStopDecisions.WhenStopped),
-        new("The member is a synchronous standby, and the primary is down.", PledgeDecisions.Pledge),
+        new("The configuration still has a setting that an upgrade removes.", FastFailoverRemoval.StayDisconnected),
         new("An operator requested a restart or a re-clone.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Requested(view))),
         new("The disk is full of WAL that can be released without PostgreSQL, or is so full that logins fail.", DiskDecisions.AwaitSpace),
         new("Poolers are paused for a switchover from this member.", PoolerDecisions.StayDown),

@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -11,9 +10,6 @@ namespace Patroni.Raft.StateMachine.Elections;
 internal static class ElectionTimeouts
 {
     private const long LongestWaitMs = 1_000;
-
-    /// <summary>When no missing answer can change the winner, answers are awaited only so that <c>explain</c> can show them.</summary>
-    private const long DecidedWaitMs = 200;
 
     /// <summary>The usual wait, in milliseconds.</summary>
     public static long UsualMs(ClusterState state) => Math.Min(state.Settings.LoopWaitMs, LongestWaitMs);
@@ -31,7 +27,7 @@ internal static class ElectionTimeouts
             bool mayHaveLostCandidate =
                 vacancy is { Reason: VacancyReason.Switchover } or { Reason: VacancyReason.Shutdown, LastFruitlessIndex: > 0 };
             if (mayHaveLostCandidate && ElectionRules.HasShutdown(state, vacancy, winner)) return clock.VacancyAtMs + UsualMs(state);
-            if (IsProvenSynchronous(state, vacancy, winner)) return clock.VacancyAtMs + (IsDecided(state, vacancy) ? DecidedWaitMs : UsualMs(state));
+            if (IsProvenSynchronous(state, vacancy, winner)) return clock.VacancyAtMs + UsualMs(state);
         }
         long ttlMs = state.Settings.TtlMs;
         bool triedWithTheseAnswers = vacancy.LastFruitlessIndex > 0 && vacancy.LastAnswerIndex <= vacancy.LastFruitlessIndex;
@@ -75,11 +71,6 @@ internal static class ElectionTimeouts
         state is { FeatureLevel: >= FeatureLevels.DataSafetyLevel, Handover: not { AcceptsDataLoss: true } }
         && state.Sync.Contains(winner.Node, winner.Incarnation)
         && vacancy.Stands.Values.All(stand => stand.Continuity == DataContinuity.Continuous || !state.Sync.Contains(stand.Node, stand.Incarnation));
-
-    /// <summary>Only the synchronous set can win. In strict mode the other members matter as well, for <see cref="CatchUpRules"/>.</summary>
-    private static bool IsDecided(ClusterState state, Vacancy vacancy) =>
-        state.Settings is { SynchronousFastFailover: true, SynchronousModeStrict: Strictness.Off }
-        && state.Sync.Standbys.All(member => HasAnswered(vacancy, member.Node));
 
     private static bool HasAnswered(Vacancy vacancy, NodeName node) => vacancy.Stands.ContainsKey(node) || vacancy.Declines.ContainsKey(node);
 }

@@ -31,7 +31,8 @@ public readonly record struct AddressOrder(AddressDuty Duty, Epoch Epoch = defau
 
 /// <summary>
 /// When the addresses that follow the primary may be up at a node. Invariant: only while its lease runs. The next node takes them when its promotion is in the
-/// log, and surely after the former lease has ended: an election that did not wait for it (<see cref="PledgeRules"/>) makes the addresses wait instead.
+/// log, and surely after the former lease has ended: an election by older agents that did not wait for it
+/// (<see cref="FastFailoverRemoval"/>) makes the addresses wait instead.
 /// </summary>
 public static class AddressRules
 {

@@ -19,8 +19,6 @@ public sealed record NodeMemory
     public ActionMemory Actions { get; init; } = new();
     /// <inheritdoc cref="ReplicationMemory"/>
     public ReplicationMemory Replication { get; init; } = new();
-    /// <inheritdoc cref="PledgeMemory"/>
-    public PledgeMemory Pledges { get; init; } = new();
     /// <inheritdoc cref="SlotMemory"/>
     public SlotMemory Slots { get; init; } = new();
     /// <summary>When routine commands were proposed.</summary>

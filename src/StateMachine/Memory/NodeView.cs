@@ -50,8 +50,6 @@ public sealed record NodeView
     public bool IsDetached => Memory.Replication.Upstream is { Name: null, IsBeingSet: false };
     /// <summary>When this node applied its own newest report, CLOCK_BOOTTIME milliseconds.</summary>
     public long ReportedAtMs { get; init; }
-    /// <summary>The last look at which that WAL was not there yet, CLOCK_BOOTTIME milliseconds: it may have arrived right after it.</summary>
-    public long WalArrivedAfterMs { get; init; }
     /// <summary>How the observation changes the arming of the fence.</summary>
     internal ArmingChange Arming { get; init; }
     /// <summary>How the observation changes the mark of a managed data directory.</summary>

@@ -10,10 +10,8 @@ public sealed record ReplicationMemory
 {
     /// <summary>Where the standby was pointed to; null when only PostgreSQL knows.</summary>
     public KnownUpstream? Upstream { get; init; }
-    /// <summary>When the last look at PostgreSQL began, CLOCK_BOOTTIME milliseconds.</summary>
-    public long LookedMs { get; init; }
-    /// <summary>The newest WAL that was seen to arrive from upstream, when it was seen, and when it was not there yet.</summary>
-    public (Lsn Lsn, long AtMs, long AfterMs) WalArrived { get; init; }
+    /// <summary>The newest WAL that was seen to arrive from upstream, and when it was seen.</summary>
+    public (Lsn Lsn, long AtMs) WalArrived { get; init; }
     /// <summary>How far the standby had replayed at the last look, and when it was first seen there.</summary>
     public (Lsn Lsn, long AtMs) Replayed { get; init; }
     /// <summary>When the standby was last seen streaming, in CLOCK_BOOTTIME milliseconds; 0 if never.</summary>
@@ -81,10 +79,9 @@ public sealed record ReplicationMemory
                 ? (won.Epoch, wal.End)
                 : Checked,
             DistrustsArchive = DistrustsArchiveAfter(world, server),
-            LookedMs = lookedMs,
             StreamedMs = server is StandbyServer { IsStreaming: true } ? lookedMs : StreamedMs,
             WalArrived = server is StandbyServer { IsStreaming: true } streaming && streaming.EndOfWal > WalArrived.Lsn
-                ? (streaming.EndOfWal, lookedMs, LookedMs)
+                ? (streaming.EndOfWal, lookedMs)
                 : WalArrived,
             Replayed = server is StandbyServer { ReplayLsn: var replayed } && replayed != Replayed.Lsn ? (replayed, lookedMs) : Replayed,
             Replay = Replay.Observe(world.Self, world.State, world.Data, server, lookedMs, world.Remote.Sight),

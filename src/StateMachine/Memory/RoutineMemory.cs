@@ -11,4 +11,7 @@ public sealed record RoutineMemory(long RenewedAtMs, Epoch ProposedEpoch, long T
 {
     /// <summary>Nothing proposed yet.</summary>
     public static RoutineMemory Empty { get; } = new(0, default, 0, 0);
+
+    /// <summary>When the last probe of another host was ordered.</summary>
+    public long ProbedAtMs { get; init; }
 }

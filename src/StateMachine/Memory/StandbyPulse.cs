@@ -49,9 +49,6 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     /// <summary>When that ended, CLOCK_BOOTTIME milliseconds; 0 when there was none.</summary>
     public long TriedMs { get; init; }
 
-    /// <summary>When the last attempt began that its host accepted, CLOCK_BOOTTIME milliseconds; 0 when there was none.</summary>
-    public long ReachedMs { get; init; }
-
     /// <summary>Whether <see cref="FlushLsn"/> is its replay position, because commits wait for that.</summary>
     private bool CountsReplay { get; init; }
 
@@ -91,9 +88,8 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
         foreach (Contact contact in contacts)
         {
             if (known.GetValueOrDefault(contact.Node) is not { } pulse) continue;
-            bool isReached = contact.Kind == ContactKind.Accepted;
             known = known.SetItem(contact.Node,
-                pulse with { IsUnreached = !isReached, TriedMs = contact.EndedMs, ReachedMs = isReached ? contact.BeganMs : pulse.ReachedMs });
+                pulse with { IsUnreached = contact.Kind != ContactKind.Accepted, TriedMs = contact.EndedMs });
         }
         return known;
     }
@@ -145,7 +141,6 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
             DoubtedUntilMs = before?.DoubtedUntilMs ?? 0,
             DoubtMs = before?.DoubtMs ?? 0,
             TriedMs = before?.TriedMs ?? 0,
-            ReachedMs = before?.ReachedMs ?? 0,
         };
         if (before is not { IsSilent: true }) return confirms;
         bool again = nowMs - before.DoubtedUntilMs < LongestDoubtMs;

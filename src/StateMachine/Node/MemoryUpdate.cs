@@ -24,10 +24,6 @@ internal static class MemoryUpdate
             Replication = known.Replication.Observe(world, server, missing, known.Actions.Last?.EndedMs),
             Slots = OfSlots(known.Slots, world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, lookedMs, world.Sync.Contacts, known.Routine.RenewedAtMs),
-            // A primary reaches its standbys, which says nothing of a primary.
-            Pledges = world.State.Leader == world.Self
-                ? known.Pledges
-                : known.Pledges with { Contact = known.Pledges.Contact.Observe(world.Sync.Contacts) },
             Task = TaskTracker.Observe(known.Task, world, known.Configuration.Version == world.State.Config.Version),
             Stall = known.Stall.Observe(world, world.Postgres.PortProbe, lookedMs, world.Raft.Timers.LeaseAtMs, known.Sync.IsFailing(now)),
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),

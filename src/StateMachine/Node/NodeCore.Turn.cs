@@ -41,6 +41,7 @@ public sealed partial class NodeCore
         if (isRegistered && !hasPostgres && view.State.FeatureLevel >= RehearsalRules.Level
             && seen.Report.Problems != (view.State.WitnessProblems?.GetValueOrDefault(self) ?? default))
             outbox.Post(new ReportWitness(self, seen.Report.Problems));
+        if (isRegistered && FastFailoverRemoval.Due(view.State) is { } removal) outbox.Post(removal);
         bool renews = hasPostgres && !isRefused && KeepUp(outbox, view);
         PromisedRound? asks = hasPostgres ? KeepFailsafe(outbox, seen, view) : null;
         if (seen.Raft.LeadsGroup && (hasPostgres || !isRefused))
@@ -68,7 +69,7 @@ public sealed partial class NodeCore
             if (ClusterStateMachine.RecordsDiscarded(view.State, self, wal)) effects = effects.Add(new ForgetDiscarded(wal));
             else outbox.Post(new ReportDiscardedWal(self, wal));
         }
-        NodeName? reaches = Watch(outbox, seen, view);
+        NodeName? reaches = Probe(outbox, seen, view);
         AddressOrder addresses = AddressRules.Decide(view, decision);
         ProblemList problems = NodeNotes.Of(decision, view, outbox.State.Problems);
         if (problems != outbox.State.Problems) outbox.State = outbox.State with { Problems = problems };
@@ -190,20 +191,13 @@ public sealed partial class NodeCore
         return effects;
     }
 
-    /// <summary>Of whose host it must be known whether it answers: the primary that a synchronous standby watches, or a silent standby of this one.</summary>
-    private static NodeName? Watched(NodeView view) =>
-        PledgeRules.Reached(view) ?? view.Memory.Successor?.Doubted
-            ?? LastStandbyRules.Doubted(view) ?? PledgeRules.Doubted(view);
-
-    /// <summary>Remembers a pledge that was sent, and says whom to reach now.</summary>
-    private static NodeName? Watch(Outbox outbox, NodeObservation seen, NodeView view)
+    /// <summary>The member whose host is probed now, or null.</summary>
+    private static NodeName? Probe(Outbox outbox, NodeObservation seen, NodeView view)
     {
-        foreach (Proposal proposal in outbox.Proposals)
-            if (proposal.Command is PledgeDetached { IsWithdrawn: false } pledge)
-                outbox.State = outbox.State with { Pledges = outbox.State.Pledges with { Pledged = (pledge.Epoch, pledge.LastSignIndex) } };
-        if (seen.Sync.IsReaching || Watched(view) is not { } watched || view.NowMs < PledgeRules.DueMs(view, view.Memory.Pledges.Contact)) return null;
-        outbox.State = outbox.State with { Pledges = outbox.State.Pledges with { Contact = outbox.State.Pledges.Contact with { AskedMs = view.NowMs } } };
-        return watched;
+        if (seen.Sync.IsReaching || HostProbes.Target(view) is not { } target
+            || view.NowMs < view.Memory.Routine.ProbedAtMs + HostProbes.IntervalMs) return null;
+        Remember(outbox, outbox.State.Routine with { ProbedAtMs = view.NowMs });
+        return target;
     }
 
     /// <summary>Proposes what a decision wants proposed; the rest of its effects, and whether a running instance is about to be adopted.</summary>
@@ -249,8 +243,7 @@ public sealed partial class NodeCore
         if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
         if (next.Sync.IsChanging || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.
-        if (!seen.Sync.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Pledges.Contact));
-        if (PledgeRules.NextCheckMs(view) is { } check) At(check);
+        if (!seen.Sync.IsReaching && HostProbes.Target(view) is not null) At(next.Routine.ProbedAtMs + HostProbes.IntervalMs);
         if (LastStandbyRules.NextLookMs(view) is { } look) At(look);
         if (next.Successor is { OverAtMs: null }) At(now + SynchronousIntervalMs);
         if (next.RemoteOutage is not null || next.Lease.UnrenewedSinceMs is not null) At(now + StallRules.LookMs);

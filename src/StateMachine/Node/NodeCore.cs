@@ -81,8 +81,6 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeMemory s
             UnheardStandbys = known.Replication.Continuity.Unheard(world, timers),
             HasReported = world.State.Members.TryGetValue(self, out Member? member) && member.LastTouch.Proposer == proposer,
             ReportedAtMs = timers.TouchAtMs(self),
-            // As of the last look: what came since then is not known yet.
-            WalArrivedAfterMs = known.Replication.WalArrived.AfterMs + world.NowMs - world.Postgres.LookedMs,
             Arming = arming,
             ManagedMark = mark,
         };

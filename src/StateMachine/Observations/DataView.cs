@@ -88,9 +88,6 @@ public sealed record PresentData(
     /// <summary>What was done to the data without the agent.</summary>
     public OutsideChange OutsideChange { get; init; }
 
-    /// <summary>Where crash recovery would begin, according to the control file; 0/0 when that is not known.</summary>
-    public Lsn RedoLsn { get; init; }
-
     /// <summary>Highest timeline of which any WAL or history file is there, replayed or not; unknown (0) when it was not looked for.</summary>
     public TimelineId NewestWal { get; init; }
 

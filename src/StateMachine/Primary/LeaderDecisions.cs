@@ -113,8 +113,6 @@ internal static class LeaderDecisions
         if (view.State.Settings.Pause && !stoppedHere) return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (view.State.Settings.PrimaryStartTimeoutMs == 0 && !stoppedHere && Takeover.IsFailoverPossible(view.State))
             return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL stopped unexpectedly and primary_start_timeout is 0, so another member takes over");
-        if (CrashRules.FailsOver(view))
-            return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL crashed, and promoting a synchronous standby is faster than crash recovery");
         return Decision.Do(NodeRule.LeaderRestartInPlace, "PostgreSQL is not running; starting it again as the primary, without a failover",
             new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
     }

@@ -115,8 +115,7 @@ public sealed class NodeRule
     internal static readonly NodeRule LeaseFirstRenewal = new("lease.first-renewal", RuleKind.Dependent);
     internal static readonly NodeRule PauseAwaitUnbounded = new("pause.await-unbounded", RuleKind.Dependent);
     internal static readonly NodeRule PledgeDetachFailed = new("pledge.detach-failed", RuleKind.Dependent);
-    internal static readonly NodeRule PledgeGiven = new("pledge.given", RuleKind.Dependent);
-    internal static readonly NodeRule PledgeReportFirst = new("pledge.report-first", RuleKind.Dependent);
+    internal static readonly NodeRule PledgeRemoval = new("pledge.removal", RuleKind.Dependent);
     internal static readonly NodeRule StandbyHistory = new("standby.history", RuleKind.Dependent);
 
     internal static readonly NodeRule ActionRunning = new("action.running", RuleKind.Routine);
@@ -211,10 +210,6 @@ public sealed class NodeRule
     internal static readonly NodeRule PauseNoElection = new("pause.no-election", RuleKind.Routine);
     internal static readonly NodeRule PauseNoPromotion = new("pause.no-promotion", RuleKind.Routine);
     internal static readonly NodeRule PauseNoStart = new("pause.no-start", RuleKind.Routine);
-    internal static readonly NodeRule PledgeDetach = new("pledge.detach", RuleKind.Routine);
-    internal static readonly NodeRule PledgeGive = new("pledge.give", RuleKind.Routine);
-    internal static readonly NodeRule PledgeWatch = new("pledge.watch", RuleKind.Routine);
-    internal static readonly NodeRule PledgeWithdraw = new("pledge.withdraw", RuleKind.Routine);
     internal static readonly NodeRule RaftDetach = new("raft.detach", RuleKind.Routine);
     internal static readonly NodeRule RestartScheduled = new("restart.scheduled", RuleKind.Routine);
     internal static readonly NodeRule ShutdownCancel = new("shutdown.cancel", RuleKind.Routine);

@@ -1,8 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Members;
-using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Sites;
 
@@ -16,30 +12,13 @@ public static class RaftPlacement
     /// <param name="leader">The Raft leader.</param>
     /// <param name="primary">The holder of the lease, or null.</param>
     /// <param name="reach">The results of the probes.</param>
-    /// <param name="apart">The result of <see cref="ApartFromPrimary"/>.</param>
-    public static string? BetterLeader(
-        string leader, string? primary, IReadOnlyDictionary<string, ImmutableHashSet<string>> reach, ImmutableHashSet<string> apart)
+    public static string? BetterLeader(string leader, string? primary, IReadOnlyDictionary<string, ImmutableHashSet<string>> reach)
     {
-        (bool HasPrimary, int Voters, bool IsApart) Score(string voter) =>
-            (primary is null || voter == primary || reach[voter].Contains(primary), reach[voter].Count, apart.Contains(voter));
+        (bool HasPrimary, int Voters) Score(string voter) =>
+            (primary is null || voter == primary || reach[voter].Contains(primary), reach[voter].Count);
         // The Raft leader has a majority, but a voter that reaches fewer voters may have none.
         return reach.Keys.Where(voter => reach[voter].Count >= reach[leader].Count && Score(voter).CompareTo(Score(leader)) > 0)
             .OrderByDescending(Score).ThenBy(static voter => voter, StringComparer.Ordinal).FirstOrDefault();
-    }
-
-    /// <summary>
-    /// The voters outside the primary's site, if one of them should lead the Raft group. A fast failover after the loss of that site
-    /// then needs no Raft election.
-    /// </summary>
-    public static ImmutableHashSet<string> ApartFromPrimary(ClusterState state)
-    {
-        if (state is not { Leader: { } primary, Operation: null, Settings: { SynchronousFastFailover: true, Pause: false } }
-            || SiteChoice.Of(state, primary) is not { Mode: CrossSiteMode.RemoteOnly or CrossSiteMode.PreferRemote or CrossSiteMode.Balanced } sites) return [];
-        KeyValuePair<NodeName, Peer>[] voters = [.. state.Peers.Where(static peer => !peer.Value.IsNonVoter)];
-        KeyValuePair<NodeName, Peer>[] apart = [.. voters.Where(peer => SiteChoice.SiteOf(state, peer.Key) != sites.Home)];
-        return 2 * apart.Length > voters.Length
-            ? [.. from peer in apart where state.Members.GetValueOrDefault(peer.Key)?.IsSetAside != true select peer.Value.RaftAddress]
-            : [];
     }
 
     /// <summary>The pairs of running voters of which one cannot reach the other. A voter that no probe reached is down, and is left out.</summary>

@@ -16,16 +16,6 @@ internal static class CrashRules
     /// <summary>Less WAL is replayed in about the time of a failover, and a restart needs no pg_rewind.</summary>
     private const long SavedWalBytes = 16 << 20;
 
-    /// <summary>With fast failover: whether the stopped primary should release its lease instead of starting again.</summary>
-    public static bool FailsOver(NodeView view)
-    {
-        ClusterState state = view.State;
-        // A release cannot be taken back, so the Raft group must be known to work. Without pg_rewind this member could not rejoin.
-        if (!ClusterChecks.ArePossible(state) || view.NowMs - view.Observed.Raft.Timers.LeaseAtMs > 2 * Limits.PledgeRenewalMs || !view.Traits.UsePgRewind
-            || view.Data is not PresentData { ShutDownCleanly: false, IsBackup: false, RedoLsn.IsValid: true, WalEnd: { } end } data) return false;
-        return CanCommitAfterPromotion(view) && Lsn.Lag(data.RedoLsn, end.Lsn) - ReplayBacklog(state) >= SavedWalBytes;
-    }
-
     /// <summary>Whether crash recovery has exceeded <c>primary_recovery_timeout</c>, and a promotion would end the outage.</summary>
     public static bool YieldsRecovery(NodeView view, ServerStarting starting)
     {

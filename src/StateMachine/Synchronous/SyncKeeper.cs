@@ -83,9 +83,8 @@ public static class SyncKeeper
         if (memory.Failure.Length > 0 && view.NowMs - memory.EndedMs < RetryMs) return wait;
         return view.Server switch
         {
-            // After a pledge the set stays as it is until the next renewal.
             PrimaryServer server when Leads(view) =>
-                underWay.Any(static command => command is SetSyncState) || view.State.Lease!.Pledges is not null || StallRules.HoldsSynchronousSet(view)
+                underWay.Any(static command => command is SetSyncState) || StallRules.HoldsSynchronousSet(view)
                     ? wait
                     : OfPrimary(view, StandbyPulse.WithoutLost(view, server), names),
             StandbyServer { IsStreaming: true } when view.State.Leadership is Led && memory.Ordered is null =>
@@ -224,7 +223,7 @@ public static class SyncKeeper
         // The set in the log stays as it is then: it says who may lead, and not that anybody is there.
         bool isAlone = StrictRules.IsStrict(view.State) && wanted.IsEmpty;
         // A standby whose agent is gone may confirm commits all the same.
-        bool isBlocked = isAlone && !PledgeRules.CanAcknowledge(view.Observed.Sync.Names, server);
+        bool isBlocked = isAlone && !CanAcknowledge(view.Observed.Sync.Names, server);
         return new(settings.SynchronousNodeCount, confirmed, waiting,
             confirmed >= settings.SynchronousNodeCount && !isAlone ? null : before.DegradedSinceMs ?? view.NowMs,
             isBlocked ? before.BlockedSinceMs ?? view.NowMs : null)
@@ -244,9 +243,19 @@ public static class SyncKeeper
         if (led.BlockedSinceUnixMs is null) return isBlocked ? new(led.Lease.Epoch, true) : null;
         // By what PostgreSQL shows, not by the progress: after a restart that gives a standby which is not there some seconds to come.
         return !isBlocked && view is { Observed.Sync.Names: { } names, Server: PrimaryServer server }
-            && PledgeRules.CanAcknowledge(names, StandbyPulse.WithoutLost(view, server))
+            && CanAcknowledge(names, StandbyPulse.WithoutLost(view, server))
             ? new(led.Lease.Epoch, false)
             : null;
+    }
+
+    /// <summary>Whether as many standbys are connected to the primary as its commits wait for.</summary>
+    /// <param name="names">The primary's <c>synchronous_standby_names</c>.</param>
+    /// <param name="server">The primary.</param>
+    public static bool CanAcknowledge(NamesInForce? names, PrimaryServer server)
+    {
+        // The agent replaces an operator's own names at once.
+        if (names is not { IsManaged: true } || SyncNames.Parse(names.InForce) is not { Count: > 0 } known) return true;
+        return !known.IsBlocked && known.Standbys.Count(name => ServerFacts.RowOf(server, name) is { IsStreaming: true }) >= known.Count;
     }
 
     /// <summary>What people must know of a primary on which nobody can write while everything runs; null when it is not so.</summary>

@@ -23,12 +23,6 @@ public static class Limits
     /// <summary>Positions in one renewal; what is more stays where it is on standbys, which keep WAL for it.</summary>
     public const int SlotPositionCapacity = 64;
 
-    /// <summary>
-    /// A lease whose end need not be waited for is renewed at least so often, whatever loop_wait is: that no renewal comes is what tells a host that is cut
-    /// off from one that is not reached from here alone.
-    /// </summary>
-    internal const long PledgeRenewalMs = 1_000;
-
     /// <summary>The text, cut to what the history may hold of it.</summary>
     public static string Brief(string text)
     {

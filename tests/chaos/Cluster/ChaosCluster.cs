@@ -36,8 +36,7 @@ internal sealed partial class ChaosCluster : HarnessCluster<ChaosNode>
         int standbys = DataNodes.Count - 1;
         if (Options.SynchronousMode is not { } mode) await MakeSynchronousAsync(standbys);
         // In mode on there is one of them, unless synchronous_node_count asks for more.
-        else await ChangeModeAsync(mode == "on" ? 1 : standbys,
-            $$"""{ "synchronous_mode": "{{mode}}", "synchronous_fast_failover": {{(Options.FastFailover ? "true" : "false")}} }""");
+        else await ChangeModeAsync(mode == "on" ? 1 : standbys, $$"""{ "synchronous_mode": "{{mode}}" }""");
     }
 
     /// <summary>The one node that holds the lease now, as primary or as standby leader, or null.</summary>

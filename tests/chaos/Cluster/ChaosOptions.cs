@@ -20,8 +20,6 @@ internal sealed record ChaosOptions() : HarnessOptions("chaos", Ttl: 10, LoopWai
     /// </summary>
     public string? SynchronousMode { get; init; }
 
-    /// <summary>Whether a failover need not wait for the lease (synchronous_fast_failover).</summary>
-    public bool FastFailover { get; init; }
 
     /// <summary>What the WAL tells: <c>logical</c> for change feeds.</summary>
     public string WalLevel { get; init; } = "replica";

@@ -168,7 +168,6 @@ internal sealed class SweepCluster : IAsyncDisposable
           "bootstrap": {
             "initdb": [ { "encoding": "UTF8" }, { "locale": "C" }, { "wal-segsize": "1" }, "data-checksums" ],
             "dcs": {
-              "synchronous_fast_failover": false,
               "postgresql": {
                 "parameters": { "shared_buffers": "16MB", "wal_keep_size": "32MB", "max_wal_size": "64MB" },
                 "pg_hba": [ "local all all trust", "hostssl all all all scram-sha-256", "hostssl replication all all scram-sha-256" ]

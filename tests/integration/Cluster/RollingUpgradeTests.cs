@@ -8,6 +8,8 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 /// <summary>The rolling upgrade of docs/upgrades.md, from a real build of the latest release.</summary>
 public sealed class RollingUpgradeTests
 {
+    private const string FastFailover = "synchronous_fast_failover";
+
     internal static readonly string? Released = Environment.GetEnvironmentVariable("PATRONI_RAFT_RELEASED");
 
     [ReleaseFact]
@@ -17,6 +19,7 @@ public sealed class RollingUpgradeTests
         // The lease must outlast the start of the primary's new agent, which is slow for a managed build on a busy machine.
         await using var cluster = new TestCluster(ClusterOptions.Calm with { DataNodes = 2, Witness = true, Ttl = 180 });
         cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"] = true;
+        cluster.Document["bootstrap"]!["dcs"]![FastFailover] = true;
         cluster.WriteFile();
         foreach (TestNode node in cluster.Nodes) node.Executable = [Released];
         await cluster.RunAsync(async () =>
@@ -38,6 +41,8 @@ public sealed class RollingUpgradeTests
             {
                 Assert.Equal(releasedLevel, (int)(await cluster.StateAsync())["feature_level"]!);
                 await UpgradeAsync(cluster, node);
+                await Wait.UntilAsync("the first upgraded agent to end fast failover",
+                    async () => (await primary.GetAsync("/config")).Json is JsonObject now && !now.ContainsKey(FastFailover));
                 // Right after a release, both builds have the same version.
                 if (node == replica && await Shell.MustAsync(Released, "--version") != (await Product.RunAsync(cluster.Root, ["--version"])).Output)
                     Assert.Matches("warning +agent-version ", (await cluster.CommandAsync("doctor")).Output);
@@ -46,6 +51,7 @@ public sealed class RollingUpgradeTests
 
             await AllAtLevelAsync(cluster, FeatureLevels.SupportedFeatureLevel);
             await writer.MoreAsync(50);
+            Assert.Equal(400, (await cluster.PatchConfigAsync(new JsonObject { [FastFailover] = true })).Status);
             Assert.Empty(writer.Failures);
             Assert.Equal(epoch, await cluster.EpochAsync());
             Assert.Equal(postmasters, cluster.DataNodes.Select(static node => node.PostmasterId()));

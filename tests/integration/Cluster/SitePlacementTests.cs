@@ -25,10 +25,6 @@ public sealed class SitePlacementTests
             Assert.Contains($"the loss of site {home} would stop writes", (await cluster.CommandAsync("doctor")).Output, StringComparison.Ordinal);
 
             await cluster.ConfigureAsync($$"""{"synchronous_cross_site": "prefer_remote", "preferred_site": "{{home}}", "preferred_site_delay": 2}""");
-            Assert.Equal(0, (await cluster.CommandAsync("raft", "transfer", first.Name, "--force")).ExitCode);
-            await cluster.ConfigureAsync("""{"synchronous_fast_failover": true}""");
-            await Wait.UntilAsync("the Raft leadership to leave the primary's site",
-                async () => await cluster.FindRaftLeaderAsync() is { } leader && SiteOf(leader) != home);
             await PredictsAsync(first, "east=1", "west=1", "north=1");
             await using Writer writer = await Writer.StartAsync(cluster);
             await writer.MoreAsync(20);

@@ -41,16 +41,11 @@ public sealed class SynchronousTests
             await SetAsync(cluster, """{"synchronous_mode": "quorum"}""");
             await SynchronousAsync(cluster, "quorum_standby", 2);
             await writer.MoreAsync(20);
-            // Whoever waited for this lease would not come to an end before the test does.
-            JsonNode? ttl = (await cluster.StateAsync())["config"]!["ttl"];
-            await SetAsync(cluster, """{"synchronous_fast_failover": true, "ttl": 1800}""");
-            await Wait.UntilAsync("a lease of half an hour", async () => (long?)(await cluster.StateAsync())["lifecycle"]!["lease"]?["ttl_ms"] == 1_800_000);
             TestNode old = await cluster.PrimaryAsync();
             old.Crash();
             await Wait.UntilAsync("another primary", async () => await cluster.PrimaryAsync() != old);
             await writer.MoreAsync(20);
             old.Start();
-            await SetAsync(cluster, new JsonObject { ["synchronous_fast_failover"] = null, ["ttl"] = ttl?.DeepClone() }.ToJsonString());
             await cluster.VerifyAsync(writer);
         }
 

@@ -92,7 +92,7 @@ public sealed class ManagedTlsTests
         await cluster.MustAsync(["init", "main", "--no-start", .. first.Options]);
         Directory.Delete(FilesOf(first).Location, recursive: true);
         first.Edit(Patient);
-        first.Edit("""{"bootstrap": {"dcs": {"synchronous_mode": "quorum", "synchronous_fast_failover": true}}}""");
+        first.Edit("""{"bootstrap": {"dcs": {"synchronous_mode": "quorum"}}}""");
         await StartAsync(cluster);
         await cluster.RefusedAsync("tls enable", "tls", "show", "-c", first.File);
         await WarnsAsync(cluster, "api-tls .*plain HTTP", "postgres-tls .*offers no TLS");

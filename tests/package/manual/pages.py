@@ -182,10 +182,10 @@ def slots(walk):
 
 
 def synchronous(walk):
-    for heading in ('Synchronous replication', 'Fast failover', 'Slow crash recovery'):
+    for heading in ('Synchronous replication', 'Slow crash recovery'):
         walk.section(heading)
     walk.until("patroni-raft list | grep 'Sync Standby'")
-    edit(walk, '-s synchronous_mode=quorum -s synchronous_fast_failover=null')
+    edit(walk, '-s synchronous_mode=quorum')
 
 
 def failover(walk):

@@ -68,7 +68,6 @@ internal sealed class PlanModel(int standbys, int count, bool isQuorum, bool isS
             State state = State.Of(packed);
             // Candidates with as many others of the set as an election needs, none of which has the commit.
             if (BitOperations.PopCount((uint)(state.Members & ~state.HasCommit)) > state.Quorum) return Describe(state);
-            if (FindPledgedAway(state) is { } pledged) return pledged;
             Acknowledge(state);
             for (int node = 1; node <= all; node <<= 1)
             {
@@ -81,21 +80,6 @@ internal sealed class PlanModel(int standbys, int count, bool isQuorum, bool isS
             if (isQuorum || isStrict) Add(state with { Values = One(new(0, 1)), IsProven = true, HasPosition = 0, IsCommitLater = false });
             // Another life of the agent does not know what an earlier one had proven.
             Add(state with { IsProven = false });
-        }
-        return null;
-    }
-
-    /// <summary>
-    /// A commit that is acknowledged although one standby more than an election needs to hear has disconnected for good; null when there is none.
-    /// </summary>
-    private string? FindPledgedAway(State state)
-    {
-        if (!acknowledging.TryGetValue(state.Values, out int[]? all)) acknowledging[state.Values] = all = Acknowledging(Each(state.Values));
-        foreach (int holders in all)
-        {
-            // Whoever acknowledges is connected; the rest of the set may have pledged.
-            if (BitOperations.PopCount((uint)(state.Members & ~holders)) > state.Quorum)
-                return $"{Describe(state)}: {Convert.ToString(holders, 2)} acknowledge, and all others may have pledged";
         }
         return null;
     }

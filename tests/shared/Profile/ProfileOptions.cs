@@ -6,7 +6,7 @@ namespace Patroni.Raft.Tests.Shared;
 internal sealed record ProfileOptions
 {
     /// <summary>A value for <see cref="Dynamic"/> with which a busy machine causes no failover.</summary>
-    public const string LongTimeouts = """{ "ttl": 60, "retry_timeout": 20, "primary_stall_timeout": 300, "synchronous_fast_failover": false }""";
+    public const string LongTimeouts = """{ "ttl": 60, "retry_timeout": 20, "primary_stall_timeout": 300 }""";
 
     /// <summary>The network of the nodes. Without one, there can be no latency.</summary>
     public NodeNetwork? Network { get; init; }

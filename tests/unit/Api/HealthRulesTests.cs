@@ -75,15 +75,6 @@ public sealed class HealthRulesTests
         Assert.False(Passes("/readiness", Change(0, report => report with { State = state })));
 
     [Fact]
-    public void A_primary_beside_which_another_may_lead_is_offered_only_while_it_can_acknowledge_commits()
-    {
-        NodeSnapshot silenced = Snapshot(0) with { IsSilenced = true };
-        Assert.False(Passes("/primary", silenced));
-        Assert.False(Passes("/leader", silenced));
-        Assert.False(Passes("/read-only", silenced));
-    }
-
-    [Fact]
     public void An_elected_leader_is_no_primary_before_its_promotion_is_recorded()
     {
         InMemoryNode node = RecordedCluster.Node(1);

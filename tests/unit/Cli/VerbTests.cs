@@ -260,8 +260,8 @@ public sealed class VerbTests : IAsyncLifetime
         api.Answers["PUT /config"] = (200, "{}");
         api.Notes = ["synchronous_mode off takes effect when somebody leads"];
         Assert.EndsWith("Configuration changed\nNote: synchronous_mode off takes effect when somebody leads\n", await Run("edit-config -p work_mem=8MB --force"));
-        api.Notes = [.. Patroni.Raft.StateMachine.Configuration.DynamicConfiguration.ReadAccepted("""{"synchronous_fast_failover":true}""").Notices];
-        Assert.Equal(2, (await Run("edit-config -s synchronous_fast_failover=true --force")).Split("Note: ").Length);
+        api.Notes = [.. Patroni.Raft.StateMachine.Configuration.DynamicConfiguration.ReadAccepted("""{"primary_recovery_timeout":15}""").Notices];
+        Assert.Equal(2, (await Run("edit-config -s primary_recovery_timeout=15 --force")).Split("Note: ").Length);
     }
 
     [Fact]

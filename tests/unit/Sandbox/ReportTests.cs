@@ -71,6 +71,5 @@ public sealed class ReportTests
     {
         Anomaly[] found = [new(Enum.Parse<AnomalyKind>(kind), "")];
         Assert.Equal((ifLossIsAllowed, ifLossIsForbidden), (TestRun.Judge(found, false)?.Code, TestRun.Judge(found, true)?.Code));
-        Assert.Equal(kind == "StaleRead" ? null : ifLossIsForbidden, TestRun.Judge(found, true, isFastFailover: true)?.Code);
     }
 }

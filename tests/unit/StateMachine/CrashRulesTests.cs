@@ -12,78 +12,49 @@ namespace Patroni.Raft.UnitTests.StateMachine;
 /// <summary>When a crashed primary is replaced instead of restarted.</summary>
 public sealed class CrashRulesTests
 {
-    private const string Fast = """{"synchronous_mode":true,"synchronous_fast_failover":true}""";
-    private const string FailsOver = "lease.release", Restarts = "leader.restart-in-place";
+    private const string FailsOver = "leader.start-timeout", Recovers = "leader.starting";
     private const ulong Mib = 1 << 20;
     private static readonly NodeName A = new("a"), B = new("b");
 
-    private static TestCluster Cluster(string configuration = Fast)
+    private static TestCluster Cluster(string configuration)
     {
         TestCluster cluster = TestCluster.Led("a", "b", "c").Upgraded();
         cluster.Accept(new PatchConfig(configuration, 0));
-        if (configuration.Contains("synchronous_mode", StringComparison.Ordinal)) cluster.Accept(cluster.Sync(0, "b"));
+        cluster.Accept(cluster.Sync(0, "b"));
         cluster.Renew(1000);
         return cluster;
     }
 
-    private static string Rule(TestCluster cluster, ulong walMib = 64, long leaseAgeMs = 0, bool rewinds = true, bool isClean = false)
+    private static string RuleInSlowRecovery(TestCluster cluster)
     {
-        var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, isClean, new(1000))
-        {
-            RedoLsn = new(1000),
-            WalEnd = new(new(1), new(walMib * Mib)),
-        };
-        NodeView view = TestCluster.Holding(cluster.View(A, new ServerStopped(), data));
-        return NodeDecisions.Decide(view.WithLeaseAtMs(view.NowMs - leaseAgeMs).WithTraits(new() { UsePgRewind = rewinds })).Rule.Id;
+        var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000));
+        var server = new ServerStarting(cluster.View(A).NowMs - 16_000);
+        return NodeDecisions.Decide(TestCluster.Holding(cluster.View(A, server, data))).Rule.Id;
     }
 
     private static string RuleAfterReport(Func<MemberReport, MemberReport> change)
     {
-        TestCluster cluster = Cluster();
+        TestCluster cluster = Cluster("""{"synchronous_mode":true,"primary_recovery_timeout":15}""");
         cluster.Accept(new TouchMember(B, change(cluster.State.Members[B].Report)));
-        return Rule(cluster);
-    }
-
-    [Theory]
-    [InlineData(Fast, FailsOver)]
-    [InlineData("""{"synchronous_mode":true}""", Restarts)]
-    [InlineData("""{"synchronous_fast_failover":true}""", Restarts)]
-    public void Failover_requires_synchronous_mode_and_fast_failover(string configuration, string rule) =>
-        Assert.Equal(rule, Rule(Cluster(configuration)));
-
-    [Fact]
-    public void Primary_restarts_if_a_promotion_would_not_be_faster()
-    {
-        Assert.Equal(Restarts, Rule(Cluster(), walMib: 1));
-        Assert.Equal(Restarts, Rule(Cluster(), isClean: true));
-        Assert.Equal(Restarts, RuleAfterReport(static report => report with { ReceiveLsn = new(60 * Mib), ReplayLsn = new(1000) }));
+        return RuleInSlowRecovery(cluster);
     }
 
     [Fact]
-    public void Primary_restarts_without_a_recent_renewal_or_pg_rewind()
+    public void Recovery_continues_without_a_synchronous_standby_that_can_take_over()
     {
-        Assert.Equal(Restarts, Rule(Cluster(), leaseAgeMs: 3_000));
-        Assert.Equal(Restarts, Rule(Cluster(), rewinds: false));
-    }
-
-    [Fact]
-    public void Primary_restarts_without_a_synchronous_standby_that_can_take_over()
-    {
-        Assert.Equal(Restarts, RuleAfterReport(static report => report with { State = PostgresState.Stopped }));
-        Assert.Equal(Restarts, RuleAfterReport(static report => report with { TagsJson = """{"nofailover":true}""" }));
-        Assert.Equal(Restarts, RuleAfterReport(static report => report with { TagsJson = $$"""{"{{MemberTags.UnreadyFeedsKey}}":true}""" }));
-        TestCluster alone = Cluster();
-        alone.Accept(alone.Sync(0));
-        Assert.Equal(Restarts, Rule(alone));
+        Assert.Equal(FailsOver, RuleAfterReport(static report => report));
+        Assert.Equal(Recovers, RuleAfterReport(static report => report with { State = PostgresState.Stopped }));
+        Assert.Equal(Recovers, RuleAfterReport(static report => report with { TagsJson = """{"nofailover":true}""" }));
+        Assert.Equal(Recovers, RuleAfterReport(static report => report with { TagsJson = $$"""{"{{MemberTags.UnreadyFeedsKey}}":true}""" }));
     }
 
     [Fact]
     public void Strict_mode_needs_another_standby_for_the_new_primary()
     {
-        TestCluster cluster = Cluster("""{"synchronous_mode":true,"synchronous_mode_strict":true,"synchronous_fast_failover":true}""");
-        Assert.Equal(FailsOver, Rule(cluster));
+        TestCluster cluster = Cluster("""{"synchronous_mode":true,"synchronous_mode_strict":true,"primary_recovery_timeout":15}""");
+        Assert.Equal(FailsOver, RuleInSlowRecovery(cluster));
         cluster.Silence("c");
-        Assert.Equal(Restarts, Rule(cluster));
+        Assert.Equal(Recovers, RuleInSlowRecovery(cluster));
     }
 
     [Theory]

@@ -166,7 +166,7 @@ public sealed class CrossSiteTests
 
     [Theory]
     [InlineData("w1", "e1:e2,x e2:e1,x w1:w2,x w2:w1,x x:e1,e2,w1,w2", "x", 4)]
-    [InlineData("e1", "e1:w1,x w1:e1,x x:e1,w1", "w1", 0)]
+    [InlineData("e1", "e1:w1,x w1:e1,x x:e1,w1", null, 0)]
     [InlineData("e1", "e1:w1,x w1:e1 x:e1", null, 1)]
     [InlineData("x", "e1:e2,x e2:e1,x w1:w2,x w2:w1,x x:e1,e2,w1,w2", null, 4)]
     [InlineData("w1", "w1:w2,x w2:w1,x x:w1,w2", null, 0)]
@@ -174,7 +174,7 @@ public sealed class CrossSiteTests
     {
         var reach = probes.Split(' ').Select(static probe => probe.Split(':'))
             .ToDictionary(static one => one[0], static one => one[1].Split(',').ToImmutableHashSet());
-        Assert.Equal(better, RaftPlacement.BetterLeader(leader, "e1", reach, ["w1", "w2", "x"]));
+        Assert.Equal(better, RaftPlacement.BetterLeader(leader, "e1", reach));
         Assert.Equal(cutLinks, RaftPlacement.CutLinks(reach).Length);
     }
 

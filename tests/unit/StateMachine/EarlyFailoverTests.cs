@@ -7,17 +7,16 @@ using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
 
-/// <summary>A fast failover in which a replica does not answer, shortly after the Raft leader's agent started.</summary>
+/// <summary>A failover in which a replica does not answer, shortly after the Raft leader's agent started.</summary>
 public sealed class EarlyFailoverTests
 {
     private static TestCluster Failed(int quorum, params string[] standbys)
     {
         TestCluster cluster = TestCluster.Led("a", "b", "c", "d").Upgraded();
-        cluster.Accept(new PatchConfig("""{"synchronous_mode":"quorum","synchronous_fast_failover":true}""", 0));
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":"quorum"}""", 0));
         cluster.Accept(cluster.Sync(quorum, standbys));
         cluster.Renew(1000);
-        foreach (string standby in standbys)
-            cluster.Accept(new PledgeDetached(cluster.Lease.Epoch, new(standby), TestCluster.Data(standby), cluster.Lease.LastSignIndex, false));
+        cluster.Expire();
         return cluster;
     }
 
@@ -37,7 +36,7 @@ public sealed class EarlyFailoverTests
     }
 
     [Theory]
-    [InlineData(DataContinuity.Continuous, 200, true)]
+    [InlineData(DataContinuity.Continuous, 1_000, true)]
     [InlineData(DataContinuity.Restarted, 5_000, false)]
     public void Only_a_synchronous_standby_that_kept_running_is_elected_early(DataContinuity continuity, long nowMs, bool closes)
     {

@@ -89,9 +89,6 @@ internal static class NodeViews
     public static NodeView WithConsumed(this NodeView view, ImmutableArray<SlotPosition> value) =>
         view with { Memory = view.Memory with { Slots = view.Memory.Slots with { Consumed = value } } };
 
-    public static NodeView WithContact(this NodeView view, PrimaryContact value) =>
-        view with { Memory = view.Memory with { Pledges = view.Memory.Pledges with { Contact = value } } };
-
     public static NodeView WithContacts(this NodeView view, ImmutableArray<Contact> value) =>
         view with { Observed = view.Observed with { Sync = view.Observed.Sync with { Contacts = value } } };
 
@@ -179,9 +176,6 @@ internal static class NodeViews
 
     public static NodeView WithNowMs(this NodeView view, long value) =>
         view with { Observed = view.Observed with { NowMs = value } };
-
-    public static NodeView WithPledged(this NodeView view, (Epoch Epoch, long LastSignIndex) value) =>
-        view with { Memory = view.Memory with { Pledges = view.Memory.Pledges with { Pledged = value } } };
 
     public static NodeView WithPoolers(this NodeView view, PoolerWork value) =>
         view with { Observed = view.Observed with { Poolers = value } };

@@ -93,7 +93,7 @@ public sealed class SyncKeeperTests
         SyncMemory proven = SyncMemory.Empty with { Proof = new(names, new(2000), [new(name, TestCluster.Data(name.Value))], cluster.Lease.Epoch) };
         NodeView view = Primary(cluster, proven, new(names.ToString(), true), row);
         Assert.Equal(name, Assert.Single(Assert.IsType<SetSyncState>(Next(view).Command).Standbys).Node);
-        Assert.True(PledgeRules.CanAcknowledge(view.Observed.Sync.Names, (PrimaryServer)view.Server));
+        Assert.True(SyncKeeper.CanAcknowledge(view.Observed.Sync.Names, (PrimaryServer)view.Server));
     }
 
     [Fact]

@@ -23,7 +23,6 @@ internal static class WaitingCases
     private static readonly StandbyServer Detached = new(new(1), new(1000), new(1000), null, false, []);
     private static readonly StandbyServer Streaming = Detached with { Upstream = A, IsStreaming = true };
     private static readonly PresentData Written = new(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000));
-    private static readonly PrimaryContact Gone = new(A, ContactKind.Refused, Now - 1000, Now, 5);
 
     /// <summary>With the limit for a ttl of 10 s and a loop_wait of 2 s, and the rule that follows.</summary>
     public static readonly Dictionary<string, (int Seconds, string Next, NodeView View)> Bounded = new()
@@ -69,8 +68,7 @@ internal static class WaitingCases
             Winner(Detached, Strict).WithSync(SyncMemory.Empty with { Failure = "failed", EndedMs = Now })),
         ["pause.await-bounded"] =
             (10, "shutdown.unheard", Leader(Stopped, Pause, static cluster => cluster.Renew(1000, unbounded: true)).Ending()),
-        ["pledge.detach-failed"] = (2, "pledge.detach", Follower(Detached, Fast).Failed(ActionKind.Follow).WithContact(Gone)),
-        ["pledge.watch"] = (5, "follow.steady", Follower(Streaming, Fast).WithContact(Gone)),
+        ["pledge.detach-failed"] = (2, "election.detach", View(B, Streaming, [Fast, Pledge]).Failed(ActionKind.Follow)),
         ["rejoin.rewind-failed"] =
             (2, "rejoin.rewind", Follower(Stopped, static cluster => cluster.Streams("c"))
                 .Failed(ActionKind.Rewind).WithData(new UnfinishedData(UnfinishedWork.Rewind))),
@@ -79,7 +77,7 @@ internal static class WaitingCases
         ["switchover.clients-return"] = (30, "switchover.prepare", Leader(Primary, AskSwitchover).HoldingClients()),
         ["switchover.stay-down"] = (30, "follow.start", Follower(Stopped).HoldingClients()),
         ["sync.leave"] =
-            (7, "shutdown.standby", Follower(Streaming, Fast).Ending().WithSync(SyncMemory.Empty with { LeavingSinceMs = Now })),
+            (7, "shutdown.standby", Follower(Streaming, Quorum).Ending().WithSync(SyncMemory.Empty with { LeavingSinceMs = Now })),
     };
 
     /// <summary>With the code of the problem.</summary>
@@ -106,8 +104,7 @@ internal static class WaitingCases
         ["leader.unread-data"] = (Overdue, Leader(Primary).WithData(new UnusableData("pg_controldata is missing"))),
         ["lease.first-renewal"] = (Overdue, Winner(Stopped).WithLease(null)),
         ["pause.await-unbounded"] = (Overdue, Leader(Primary, Pause).Ending()),
-        ["pledge.given"] = (Overdue, Follower(Detached, Fast, Pledge).WithContact(Gone)),
-        ["pledge.report-first"] = (Overdue, Follower(Detached, Fast)),
+        ["pledge.removal"] = (Overdue, Follower(Detached, Fast)),
         ["standby.history"] = (Overdue, StandbyWinner(Detached with { Timeline = new(2) })),
         ["standby.not-streaming"] = (ProblemCodes.RemoteSilent, StandbyLeader(Detached with { Upstream = RemotePrimary.Name })),
     };
@@ -197,12 +194,18 @@ internal static class WaitingCases
 
     private static void AllDecline(TestCluster cluster) => Array.ForEach(["a", "b", "c"], name => cluster.Accept(cluster.Decline(name)));
 
-    private static void Pledge(TestCluster cluster) =>
-        cluster.Accept(new PledgeDetached(cluster.Lease.Epoch, B, TestCluster.Data("b"), cluster.Lease.LastSignIndex, false));
+    private static void Pledge(TestCluster cluster) => Array.ForEach(["b", "c"], name =>
+        cluster.Accept(new PledgeDetached(cluster.Lease.Epoch, new(name), TestCluster.Data(name), cluster.Lease.LastSignIndex, false)));
 
     private static void Fast(TestCluster cluster)
     {
-        Set("""{"synchronous_mode":"quorum","synchronous_mode_strict":true,"synchronous_fast_failover":true}""")(cluster);
+        Quorum(cluster);
+        Set("""{"synchronous_fast_failover":true}""")(cluster);
+    }
+
+    private static void Quorum(TestCluster cluster)
+    {
+        Set("""{"synchronous_mode":"quorum","synchronous_mode_strict":true}""")(cluster);
         cluster.Accept(cluster.Sync(1, "b", "c"));
     }
 

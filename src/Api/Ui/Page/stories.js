@@ -13,7 +13,7 @@ const causes = {
 
 const keyOf = story => String(story.vacancy ?? story.epoch ?? story.steps[0]?.unix_ms);
 
-/** Adds the time before the election to a change without a request and without a lease expiry, such as a fast failover. */
+/** Adds the time before the election to a change without a request and without a lease expiry. */
 function withLoss(story) {
   const measured = phases.reduce((sum, [key]) => sum + (story.phases[key] ?? 0), 0), rest = (story.phases.without_primary_ms ?? 0) - measured;
   const isUnmeasured = story.phases.request_to_vacancy_ms == null && story.phases.last_renewal_to_vacancy_ms == null;

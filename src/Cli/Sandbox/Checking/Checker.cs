@@ -21,12 +21,11 @@ internal static class Checker
         List<Pulse> managed = [.. history.Pulses.Where(pulse => !history.HandPromotions.Contains(new(pulse.Reign.Node, pulse.Reign.Postmaster)))];
         List<Pulse> watched = [.. managed.Where(pulse => !IsUnwatched(history, pulse))];
         List<Pulse> counted = [.. watched.Where(pulse => !IsThaw(history, pulse.Reign.Node, pulse.Span))];
-        if (history.LeaseNotAwaited > TimeSpan.Zero) anomalies.AddRange(Reigns.Doubles(Reigns.Of(accepted), TimeSpan.Zero));
         CheckFollowings(history, counted, anomalies);
         anomalies.AddRange(DeniedLosses.Find(history, counted));
         accepted.AddRange(counted.Select(pulse => (pulse.Span, pulse.Reign)));
         IReadOnlyList<ReignSpan> reigns = Reigns.Of(accepted);
-        anomalies.AddRange(Reigns.Doubles(reigns, history.LeaseNotAwaited));
+        anomalies.AddRange(Reigns.Doubles(reigns));
 
         int acknowledged = history.Appends.Count(append => append.Accepted is not null);
         HashSet<long> kept = [.. history.Final.Values.SelectMany(ids => ids)];

@@ -70,11 +70,6 @@ internal sealed record History
     public IReadOnlyList<LossClaim> LossClaims { get; init; } = [];
     /// <summary>The pulses that the last primary has, each identified by the begin of its span.</summary>
     public IReadOnlySet<long> FinalPulses { get; init; } = new HashSet<long>();
-    /// <summary>
-    /// How long a former primary may go on taking writes that wait for no standby when a failover does not wait for its lease (synchronous_fast_failover): as
-    /// long as that lasts. Nothing that waits for standbys is acknowledged there meanwhile.
-    /// </summary>
-    public TimeSpan LeaseNotAwaited { get; init; }
     /// <summary>Whether appends wait for no standby. A thawed node can then acknowledge appends, as it can acknowledge pulses.</summary>
     public bool IsAsynchronous { get; init; }
     /// <summary>The lists at the end, as the last primary shows them when everything is whole again.</summary>

@@ -21,8 +21,8 @@ internal static class Reigns
         return [.. found.Values.OrderBy(span => span.Certain.Begin)];
     }
 
-    /// <summary>Every pair on different nodes that certainly overlapped, for longer than is allowed.</summary>
-    public static IEnumerable<Anomaly> Doubles(IReadOnlyList<ReignSpan> reigns, TimeSpan allowed)
+    /// <summary>Every pair on different nodes that certainly overlapped.</summary>
+    public static IEnumerable<Anomaly> Doubles(IReadOnlyList<ReignSpan> reigns)
     {
         for (int i = 0; i < reigns.Count; i++)
         {
@@ -34,11 +34,10 @@ internal static class Reigns
                 // A point is enough: each accepted before it and after it. An empty certain time proves nothing.
                 if (left.Certain.Begin <= left.Certain.End && right.Certain.Begin <= right.Certain.End && from <= to)
                 {
-                    if (allowed > TimeSpan.Zero && to - from <= allowed.TotalNanoseconds) continue;
                     yield return new(AnomalyKind.DoublePrimary,
                         $"{Name(left.Reign)} and {Name(right.Reign)} both accepted writes for {(to - from) / 1e6:F1} ms");
                 }
-                else if (allowed == TimeSpan.Zero && (Pierces(left, right) || Pierces(right, left)))
+                else if (Pierces(left, right) || Pierces(right, left))
                     yield return new(AnomalyKind.DoublePrimary, $"{Name(left.Reign)} accepted a write while {Name(right.Reign)} accepted writes");
             }
         }
