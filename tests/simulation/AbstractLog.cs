@@ -250,6 +250,12 @@ internal sealed class AbstractLog(World world)
         ApplyResult result = ClusterStateMachine.Apply(shown, envelope, nextIndex);
         if (world.Options.Mutation == Mutation.SetResetAtElection && result.State.Leadership is Elected && before.Leadership is not Elected)
             return result with { State = result.State with { Sync = SyncState.None } };
+        if (world.Options.Mutation == Mutation.SubstituteTrustedEarly
+            && result.State is { Leadership: Elected { Lease.Holder: var winner }, Sync.Leader: { } proven } && proven != winner)
+        {
+            SyncState alone = new(winner, [], 0, nextIndex) { LeaderIncarnation = result.State.Members[winner].Report.Incarnation };
+            return result with { State = result.State with { Sync = alone } };
+        }
         if (world.Options.Mutation == Mutation.RevertUnexplained) return result with { State = WithoutReverts(result.State) };
         if (ReferenceEquals(shown, before)) return result;
         if (!result.Outcome.IsAccepted) return ClusterStateMachine.Apply(before, envelope, nextIndex);

@@ -40,9 +40,16 @@ internal sealed class DataOracle(World world)
         foreach (EventRecord record in entry.Result.Events)
         {
             if (record.Event is LeaderPromoted) IsDisturbed = world.Nodes.Exists(static node => node.Pg.IsReverted || node.Pg.IsPromotedByHand);
-            if (record.Event is LeaderElected elected && entry.Before.Vacancy is not null) Elected(entry, world.NodeOf(elected.Winner)!);
+            if (record.Event is LeaderElected elected && entry.Before.Vacancy is not null) Elected(entry, ProvenBy(elected));
         }
     }
+
+    /// <summary>
+    /// A substitute is elected with the WAL of another candidate. <see cref="Oracle.CheckElectable"/> judges the
+    /// substitute's own WAL as soon as it takes over the synchronous set.
+    /// </summary>
+    private SimNode ProvenBy(LeaderElected elected) => world.NodeOf(
+        elected.Candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations)?.Node ?? elected.Winner)!;
 
     private void Elected(LogEntry entry, SimNode winner)
     {

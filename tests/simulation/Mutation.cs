@@ -127,6 +127,8 @@ internal enum Mutation
     OtherDataCounted,
     /// <summary>An election forgets the set: whoever stands may follow a winner that dies before its promotion.</summary>
     SetResetAtElection,
+    /// <summary>A substitute leads the synchronous set from its election on, before it has fetched the WAL.</summary>
+    SubstituteTrustedEarly,
 
     // A second site.
     /// <summary>A timeline that the remote primary made is judged like one that a member was promoted to.</summary>

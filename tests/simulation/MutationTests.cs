@@ -53,6 +53,7 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.SyncStateBelieved, Plot.Standbys, ["f", "k"]),
         (Mutation.OtherDataCounted, Plot.Backups, ["f"]),
         (Mutation.SetResetAtElection, Plot.Standbys, ["f"]),
+        (Mutation.SubstituteTrustedEarly, Plot.Libraries, ["f"]),
         (Mutation.FeedsNotHeldUp, Plot.Feeds, ["m"]),
         (Mutation.FeedbackNotAwaited, Plot.Copies, ["u"]),
         (Mutation.CopiesMovedToEnd, Plot.Copies, ["v"]),

@@ -31,7 +31,7 @@ internal sealed partial class Nemesis
             case Plot.Topologies: SendAway(); break;
             case Plot.Unprovable: LoseProof(); break;
             case Plot.HeldGuests: HoldGuest(); break;
-            case Plot.Standbys or Plot.Feeds or Plot.Copies: DisturbStandbys(); break;
+            case Plot.Standbys or Plot.Libraries or Plot.Feeds or Plot.Copies: DisturbStandbys(); break;
             case Plot.SecondSite: DisturbSites(); break;
             case Plot.Orders: GiveOrders(); break;
             case Plot.Slots: DisturbSlots(); break;

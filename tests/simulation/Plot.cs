@@ -102,4 +102,6 @@ internal enum Plot
     /// meanwhile, and the primary's host may lose power.
     /// </summary>
     LostWal,
+    /// <summary>As <see cref="Standbys"/>, in either mode, while the members have two versions of a collation library.</summary>
+    Libraries,
 }

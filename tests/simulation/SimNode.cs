@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -307,6 +308,8 @@ internal sealed class SimNode : SimHost
             ArchiveWaiting = Pg.Archiver.Waiting,
             SegmentBytes = world.Archive.IsOn ? ArchiveModel.SegmentBytes : 0,
             MajorVersion = 15,
+            Collations = world.Options.Plot != Plot.Libraries ? null
+                : new([], null) { Libraries = CollationFacts.NoLibraries.Add(CollationFacts.Libc, $"2.{Name.Value[^1] % 2}") },
             TimelineProbe = Pg.Restorer.TimelineProbe,
             SegmentProbe = Pg.Restorer.SegmentProbe,
         },

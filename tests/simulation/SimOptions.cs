@@ -39,7 +39,8 @@ internal sealed record SimOptions
     /// <summary>Whether the run breaks a rule of Apply itself, so that nodes that apply by themselves would differ from the log.</summary>
     public bool BreaksApply =>
         Mutation is Mutation.FenceNotAsked or Mutation.TopologyNotEnforced
-            or Mutation.LineageCheckOff or Mutation.UnboundedLeaseExpired or Mutation.HandPromotionElected or Mutation.RevertUnexplained;
+            or Mutation.LineageCheckOff or Mutation.UnboundedLeaseExpired or Mutation.HandPromotionElected or Mutation.RevertUnexplained
+            or Mutation.SubstituteTrustedEarly;
 
     /// <summary>Virtual time within which a healed cluster must be whole again.</summary>
     public const long HealBoundMs = 180_000;
@@ -167,6 +168,13 @@ internal sealed record SimOptions
             Plot.Unprovable => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.HeldGuests => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },
             Plot.Standbys or Plot.Backups => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false, Synchronous = true },
+            Plot.Libraries => options with
+            {
+                BootstrapConfigJson = rng.Pick(ShortTimings),
+                DataNodes = rng.Between(3, 5),
+                RaftTrouble = false,
+                Synchronous = rng.Chance(0.8),
+            },
             Plot.Feeds => options with { BootstrapConfigJson = rng.Pick(ShortTimings)[..^1] + Feed, RaftTrouble = false, Synchronous = true },
             Plot.Copies => options with { BootstrapConfigJson = $"{rng.Pick(ShortTimings)[..^1]},\"member_slots_ttl\":8{Feed}", RaftTrouble = false, Synchronous = true },
             Plot.SecondSite =>

@@ -44,13 +44,15 @@ internal static class HealthRules
         view.IsStandbyCluster && view.Snapshot.HoldsLease(nowMs) && view.Role is PostgresRole.Replica or PostgresRole.StandbyLeader;
 
     private static bool IsAnyLeaderOr(bool otherwise, StatusView view, long nowMs) =>
-        otherwise || IsPrimary(view, nowMs) || IsStandbyLeader(view, nowMs);
+        otherwise || IsPrimary(view, nowMs) || (IsStandbyLeader(view, nowMs) && !MisreadsIndexes(view));
+
+    private static bool MisreadsIndexes(StatusView view) => CollationRules.DiffersFromPrimary(view.State, view.Snapshot.Self);
 
     private static bool IsReplica(StatusView view, long nowMs, in HealthQuery query)
     {
         if (view.Role != PostgresRole.Replica || !view.IsRunning || view.Known.NoLoadBalance || view.IsSetAside || view.Snapshot.IsRemoved) return false;
         if (view.IsStandbyCluster && view.Snapshot.HoldsLease(nowMs)) return false;
-        if (RehearsalRules.LoginsFail(view.Snapshot.Report)) return false;
+        if (RehearsalRules.LoginsFail(view.Snapshot.Report) || MisreadsIndexes(view)) return false;
         if (view.Snapshot.DataDisk.State == DiskState.Full && !HasRoomToStream(view)) return false;
         if (query.ReplicationState is { } wanted && !string.Equals(wanted, view.ReplicationState, StringComparison.Ordinal)) return false;
         return query.LagBytes is not { } limit || view.Answers && !view.Snapshot.IsLagUnknown && Lag(view, view.Replayed) <= limit;

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Npgsql;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
@@ -15,9 +16,15 @@ public sealed class CollationScanner
     internal const int FirstVisits = 50;
     private const int RepeatedVisits = 5;
 
+    /// <summary>Every report carries the libraries, and a few ICU locales show another ICU as well as all of them.</summary>
+    private const int MostLibraries = 8;
+
     // pg_depend omits built-in collations such as "unicode", and pg_index omits collations inside expressions.
+    // The name of the column with the ICU locale depends on the major version.
     private const string UsedSql = """
-        SELECT collname::text, collversion, pg_collation_actual_version(oid) FROM pg_collation
+        SELECT collname::text, collversion, pg_collation_actual_version(oid), collprovider::text,
+          coalesce(to_jsonb(c) ->> 'colllocale', to_jsonb(c) ->> 'colliculocale', collcollate::text)
+        FROM pg_collation c
         WHERE collversion IS NOT NULL AND collprovider <> 'd' AND oid IN (
           SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass AND deptype = 'n'
           UNION SELECT unnest(indcollation::oid[]) FROM pg_index UNION SELECT unnest(partcollation::oid[]) FROM pg_partitioned_table)
@@ -59,16 +66,36 @@ public sealed class CollationScanner
             List<string[]>? used = await QueryAsync(settings with { Database = name }, UsedSql, cancellation);
             visits[name] = used is null
                 ? visits[name] with { Round = round, Failures = visits[name].Failures + 1 }
-                : new(round, [.. used.Select(row => new CollationVersion(name, row[0], row[1], row[2]))]);
+                : new(round, [.. used.Select(row => new CollationVersion(name, row[0], row[1], row[2]) { Library = LibraryOf(row[3], row[4]) })]);
         }
-        IEnumerable<CollationVersion> all = databases.SelectMany(row => visits[row[0]].Used.Prepend(new(row[0], "default", row[1], row[2])));
-        return new([.. all.Where(static one => one.Recorded.Length > 0 && one.Recorded != one.Actual)], libc switch
+        CollationVersion[] all = [.. databases.SelectMany(row => visits[row[0]].Used
+            .Prepend(new(row[0], "default", row[1], row[2]) { Library = LibraryOf(row[4], row[5]) }))];
+        string? libcVersion = libc switch
         {
             [] => null,
             [[{ Length: > 0 } version]] => version,
             _ => await ReadHostLibcAsync(cancellation),
-        })
-        { UnreadDatabases = [.. visits.Where(static visit => visit.Value.Failures > 1).Select(static visit => visit.Key)] };
+        };
+        return new([.. all.Where(static one => one.Recorded.Length > 0 && one.Recorded != one.Actual)], libcVersion)
+        {
+            Libraries = LibrariesOf(all, libcVersion),
+            UnreadDatabases = [.. visits.Where(static visit => visit.Value.Failures > 1).Select(static visit => visit.Key)],
+        };
+    }
+
+    private static string LibraryOf(string provider, string locale) =>
+        provider switch { "c" => CollationFacts.Libc, "i" => $"ICU for locale {locale}", _ => "" };
+
+    /// <summary>The locales C and POSIX have no version, because they sort by bytes with every library.</summary>
+    private static ImmutableSortedDictionary<string, string> LibrariesOf(CollationVersion[] used, string? libcVersion)
+    {
+        ImmutableSortedDictionary<string, string> libraries = CollationFacts.NoLibraries.AddRange(used
+            .Where(static one => one.Library.Length > 0 && (one.Actual.Length > 0 || one.Recorded.Length > 0))
+            .DistinctBy(static one => one.Library)
+            .OrderBy(static one => one.Library != CollationFacts.Libc).ThenBy(static one => one.Library, StringComparer.Ordinal)
+            .Take(MostLibraries)
+            .Select(static one => KeyValuePair.Create(one.Library, one.Actual.Length > 0 ? one.Actual : "none")));
+        return libcVersion is null ? libraries : libraries.SetItem(CollationFacts.Libc, libcVersion);
     }
 
     /// <summary>A refresh or a new index changes the result without a restart, so the oldest visits are repeated.</summary>
@@ -85,7 +112,8 @@ public sealed class CollationScanner
     private static string DatabasesSql(int majorVersion) => $"""
         SELECT {CatalogNames.Bytes("datname::text")},
           {(majorVersion >= 15 ? "datcollversion, pg_database_collation_actual_version(oid)" : "'', ''")},
-          (NOT datistemplate AND oid NOT IN (SELECT database FROM pg_locks WHERE relation < 16384 AND mode = 'AccessExclusiveLock'))::text
+          (NOT datistemplate AND oid NOT IN (SELECT database FROM pg_locks WHERE relation < 16384 AND mode = 'AccessExclusiveLock'))::text,
+          {majorVersion switch { < 15 => "'', ''", < 17 => "datlocprovider::text, daticulocale", _ => "datlocprovider::text, datlocale" }}
         FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname
         """;
 

@@ -125,14 +125,17 @@ public static partial class ClusterStateMachine
             return context.Accept();
         }
 
+        // A substitute must reach the position of the candidate that it replaces.
+        Stand proven = result.Replaced ?? winner;
+        Stand caughtUp = proven.EndOfWal > winner.EndOfWal ? winner with { EndOfWal = proven.EndOfWal } : winner;
         // The former leader's position stays the measure of lag until the winner is promoted; a series of failed winners must not lower it.
         Lsn? commonEnd = SupersedingRules.Applies(context.State, winner) ? SupersedingRules.CommonEnd(context.State, winner) : null;
-        LeaderLease lease = NewLease(context, winner.Node, winner.Id, Lsn.Max(commonEnd ?? winner.EndOfWal, vacancy.LastLeaderLsn)) with
+        LeaderLease lease = NewLease(context, winner.Node, winner.Id, Lsn.Max(commonEnd ?? caughtUp.EndOfWal, vacancy.LastLeaderLsn)) with
         {
             Barred = vacancy.Barred,
             Former = vacancy.Former,
             SupersedingTimeline = commonEnd is null ? null : winner.Timeline,
-            ElectedWal = WalGapRules.ElectedWith(context.State, vacancy, winner),
+            ElectedWal = WalGapRules.ElectedWith(context.State, vacancy, caughtUp, result.Replaced is not null),
         };
         string rule = context.Move(ClusterTrigger.Elect, new Elected(lease));
         context.Record(
@@ -143,14 +146,15 @@ public static partial class ClusterStateMachine
                 Continuity = winner.Continuity,
                 ForkLsn = commonEnd ?? Lineages.ForkOf(context.State, winner),
                 AbandonedTimeline = commonEnd is null ? null : context.State.LatestPromotion!.Timeline,
-                WalSource = ElectionRules.WalSource(context.State, vacancy, winner),
+                WalSource = ElectionRules.WalSource(context.State, vacancy, caughtUp)
+                    ?? (proven.EndOfWal > winner.EndOfWal ? proven.Node : null),
                 ChecksWal = lease.ElectedWal is not null,
-                ConfirmedBy = ElectionRules.Confirmations(context.State, vacancy, winner),
+                ConfirmedBy = ElectionRules.Confirmations(context.State, vacancy, proven),
             });
         NoteWinner(context, winner);
         ForgetConnections(context);
         NotePlacement(context, vacancy);
-        if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Elect, () => TakenOver(context, winner));
+        if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Elect, () => TakenOver(context, proven));
         if (context.State.Handover is { } request && IsSettledBy(request, vacancy, winner.Node))
             context.MoveHandover(HandoverTrigger.Elect, null, new HandoverCleared(request.RequestIndex, Why.CandidateElected.Of(winner.Node)));
         return context.Accept();
@@ -169,12 +173,7 @@ public static partial class ClusterStateMachine
             || winner.Continuity is DataContinuity.Reverted or DataContinuity.Refilled or DataContinuity.Diverged
             || WalGapRules.OpenGapOf(context.State, winner) is not null) return alone;
         if (sync.Leader == winner.Node) return sync with { Version = context.Index };
-        ImmutableArray<SyncMember> standbys =
-        [
-            .. sync.Standbys.Where(member => member.Node != winner.Node).Append(new(sync.Leader!.Value, sync.LeaderIncarnation))
-                .OrderBy(static member => member.Node),
-        ];
-        return alone with { Standbys = standbys, Quorum = sync.Quorum };
+        return alone with { Standbys = sync.StandbysUnder(winner.Node), Quorum = sync.Quorum };
     }
 
     /// <summary>Registered nodes with data that neither stood nor declined, by name.</summary>

@@ -63,7 +63,7 @@ internal static class DataConditionKinds
             "A change of the configuration has turned backups off.",
             "[Undo or confirm the change](backup.md#turn-backups-off)."),
         new("collation.mismatch", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
-            "glibc or ICU has another version than the indexes expect.",
+            "glibc or ICU has another version than the indexes expect. If it differs from the primary's, the member gets no readers.",
             "[Switch, reindex and refresh](maintenance.md#upgrade-the-operating-system)."),
         new("data.broken-database", Severity.Warning, Rank.QueriesFail, Copies.Damaged, HiddenBy.Nothing,
             "Every login to one database fails on this member, because its files are damaged or missing.",

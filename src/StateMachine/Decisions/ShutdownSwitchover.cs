@@ -35,7 +35,11 @@ internal static class ShutdownSwitchover
             return request.Kind == HandoverKind.Switchover ? SwitchoverDecisions.SwitchAway(view) : null;
         if (view.Memory.HasSwitchedForShutdown || view.NowMs - (view.Memory.Successor?.OverAtMs ?? toldMs) >= RequestMs
             || state.Operation is not null
-            || Takeover.Assess(state, TakeoverPurpose.Switchover).Best(ObstacleKind.Lag) is null) return null;
+            || Takeover.Assess(state, TakeoverPurpose.Switchover).Best(ObstacleKind.Lag) is not { } candidate) return null;
+        // Only an open election can replace a synchronous standby that has other collation libraries.
+        if (CollationRules.DiffersFromPrimary(state, candidate)
+            && Takeover.Assess(state, TakeoverPurpose.AutomaticFailover).Best(ObstacleKind.Lag) is { } elected
+            && !CollationRules.DiffersFromPrimary(state, elected)) return null;
         return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; requesting a switchover, which pauses the poolers",
             new Propose(new RequestHandover(HandoverKind.Switchover, view.Self, null, null, null)));
     }

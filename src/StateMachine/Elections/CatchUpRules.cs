@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -10,7 +11,8 @@ namespace Patroni.Raft.StateMachine.Elections;
 /// <summary>
 /// In strict synchronous mode a new primary commits only when a standby follows it. If all other members have more WAL,
 /// they would need pg_rewind or a re-clone first. The winner therefore fetches that WAL before its promotion. In
-/// asynchronous mode it does so to keep the commits that only a replica without a vote or with nofailover has.
+/// asynchronous mode it does so to keep the commits that only a replica without a vote or with nofailover has. A
+/// substitute (<see cref="Members.SubstituteRules"/>) cannot be promoted without the WAL of the candidate that it replaces.
 /// </summary>
 internal static class CatchUpRules
 {
@@ -26,8 +28,7 @@ internal static class CatchUpRules
     /// <summary>The member that the election of the current lease named as the source, or null.</summary>
     public static (NodeName Node, Lsn EndOfWal)? Source(ClusterState state)
     {
-        if (state.Events.LastOrDefault(static record => record.Event is LeaderElected)?.Event is not LeaderElected { WalSource: { } source } won
-            || won.Epoch != state.Lease?.Epoch) return null;
+        if (LastElection(state) is not { WalSource: { } source } won || won.Epoch != state.Lease?.Epoch) return null;
         return won.Candidates.FirstOrDefault(candidate => candidate.Node == source) is { EndOfWal.IsValid: true } stood
             ? (source, stood.EndOfWal)
             : (source, state.Members.GetValueOrDefault(source)?.HighWater?.Position.Lsn ?? default);
@@ -43,12 +44,30 @@ internal static class CatchUpRules
         if (standby.AppliesLate || Source(view.State) is not { } source) return null;
         ActionResult? last = view.Memory.Actions.Last?.Context == ActionContexts.ContextOf(view.State) ? view.Memory.Actions.Last : null;
         bool isBehind = standby.ReachedLsn < source.EndOfWal;
-        string reason = $"fetching WAL from {source.Node} before the promotion, so that {source.Node} needs no pg_rewind";
-        if (standby.Upstream is null && last is null && isBehind && IsNear(view, standby))
+        bool isRequired = standby.ReachedLsn < view.State.Lease!.ElectedWal?.End.Lsn && IsSubstitute(view.State);
+        string reason = $"fetching WAL from {source.Node} before the promotion, "
+            + (isRequired ? $"because {source.Node} has other collation libraries" : $"so that {source.Node} needs no pg_rewind");
+        bool begins = isRequired
+            ? Progresses(view) && !RetryRules.FailedHere(view, ActionKind.Follow)
+            : last is null && isBehind && IsNear(view, standby);
+        if (standby.Upstream is null && begins)
             return Decision.Do(NodeRule.LeaderCatchUp, reason, new RunAction(new FollowAction(source.Node)));
         if (standby.Upstream != source.Node || last is { Succeeded: false }) return null;
-        return isBehind && view.NowMs - last?.EndedMs < LimitMs
+        return isBehind && (isRequired ? Progresses(view) : view.NowMs - last?.EndedMs < LimitMs)
             ? Decision.Wait(NodeRule.LeaderCatchUp, reason)
             : Decision.Do(NodeRule.LeaderCatchUp, $"disconnecting from {source.Node} before the promotion", new RunAction(new FollowAction(null)));
+    }
+
+    private static bool IsSubstitute(ClusterState state) => LastElection(state)?.Replaced is not null;
+
+    private static LeaderElected? LastElection(ClusterState state) =>
+        state.Events.LastOrDefault(static record => record.Event is LeaderElected)?.Event as LeaderElected;
+
+    /// <summary>Required WAL is awaited until nothing has been received or replayed for <c>ttl</c>.</summary>
+    private static bool Progresses(NodeView view)
+    {
+        ReplicationMemory seen = view.Memory.Replication;
+        long sinceMs = Math.Max(seen.EpochSeen.AtMs, Math.Max(seen.WalArrived.AtMs, seen.Replayed.AtMs));
+        return view.NowMs - sinceMs < view.State.Settings.TtlMs;
     }
 }

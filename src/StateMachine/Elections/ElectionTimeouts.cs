@@ -21,8 +21,9 @@ internal static class ElectionTimeouts
     /// <param name="startedMs">When the Raft leader's agent started.</param>
     public static long DueMs(ClusterState state, Vacancy vacancy, ExpiryTimers clock, long startedMs)
     {
+        bool awaitsSubstitute = ElectionRules.Judge(state, vacancy).Winner is { } best && SubstituteRules.IsAwaited(state, vacancy, best);
         // A longer wait protects no data if the winner has every acknowledged commit.
-        if (PreferredWinner(state, vacancy) is { } winner)
+        if (!awaitsSubstitute && PreferredWinner(state, vacancy) is { } winner)
         {
             bool mayHaveLostCandidate =
                 vacancy is { Reason: VacancyReason.Switchover } or { Reason: VacancyReason.Shutdown, LastFruitlessIndex: > 0 };
@@ -36,7 +37,7 @@ internal static class ElectionTimeouts
         // Whoever else is slow to answer is better than a node that people work on.
         bool onlySpared = vacancy.Candidate is null && vacancy.Stands.Keys.All(node => state.Members.GetValueOrDefault(node) is { Maintenance: not null });
         long due = clock.VacancyAtMs
-            + (onlySpared ? ttlMs : AwaitsCandidate(state, vacancy) ? Math.Min(ttlMs, Takeover.CandidateWaitMs) : UsualMs(state));
+            + (onlySpared ? ttlMs : awaitsSubstitute || AwaitsCandidate(state, vacancy) ? Math.Min(ttlMs, Takeover.CandidateWaitMs) : UsualMs(state));
         // After a restart of the whole cluster, the member with the most WAL may be the last one to start.
         bool groupJustStarted = clock.VacancyAtMs - startedMs < ttlMs;
         return groupJustStarted ? Math.Max(due, startedMs + ttlMs + RebootDelayMs(state, vacancy)) : due;

@@ -5,20 +5,37 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.StateMachine.Members;
 
 /// <summary>A collation in use, with the version in the catalog and the version of the member's library.</summary>
-public sealed record CollationVersion(string Database, string Name, string Recorded, string Actual);
+public sealed record CollationVersion(string Database, string Name, string Recorded, string Actual)
+{
+    /// <summary>The key in <see cref="CollationFacts.Libraries"/>; empty for a collation that PostgreSQL implements itself.</summary>
+    public string Library { get; init; } = "";
+}
 
 /// <summary>The result of a member's collation check.</summary>
 /// <param name="Mismatches">The collations whose two versions differ.</param>
 /// <param name="LibcVersion">See <see cref="MemberReport.LibcVersion"/>.</param>
 public sealed record CollationFacts(ImmutableArray<CollationVersion> Mismatches, string? LibcVersion)
 {
+    /// <summary>The key of the C library in <see cref="Libraries"/>.</summary>
+    public const string Libc = "glibc";
+
+    /// <summary>No database depends on a library, or the member has not checked it.</summary>
+    public static ImmutableSortedDictionary<string, string> NoLibraries { get; } =
+        ImmutableSortedDictionary.Create<string, string>(StringComparer.Ordinal);
+
+    /// <summary>
+    /// The member's versions of the libraries on which a database depends: one for glibc, and one for each ICU locale.
+    /// Unlike <see cref="Mismatches"/>, they do not change when an operator refreshes the recorded versions.
+    /// </summary>
+    public ImmutableSortedDictionary<string, string> Libraries { get; init; } = NoLibraries;
+
     /// <summary>The databases that the agent could not query at two visits in a row.</summary>
     public ImmutableArray<string> UnreadDatabases { get; init; } = [];
 }
 
 /// <summary>
-/// Judges members whose libraries may sort text differently than the indexes expect. Another version does not prove
-/// another order, so a mismatch lowers a member's rank and never makes the member ineligible.
+/// Judges members whose libraries may sort text differently than the indexes expect. The primary's libraries
+/// decide the order of every index entry that it writes, whichever versions the catalog has recorded.
 /// </summary>
 public static class CollationRules
 {
@@ -26,6 +43,21 @@ public static class CollationRules
 
     /// <summary>Whether the member has reported <see cref="ProblemCodes.Collation"/>.</summary>
     public static bool HasMismatch(ClusterState state, NodeName? node) => Reported(state, node) is not null;
+
+    /// <summary>
+    /// Whether a database depends on a library that has another version on the member than on the primary. Such a member
+    /// gets no readers, and leads only as a last resort or at an operator's request. An unchecked library does not count.
+    /// </summary>
+    public static bool DiffersFromPrimary(ClusterState state, NodeName node)
+    {
+        if (state.FeatureLevel < FeatureLevels.ProfileLevel) return false;
+        // The primary of a standby cluster is no member, so only the catalog tells its versions.
+        return state.IsStandbyCluster ? HasMismatch(state, node) : Difference(state, node, LibrariesOf(state, node)) is not null;
+    }
+
+    /// <summary>The value of <see cref="MemberTags.Libraries"/>. It stays until a restarted agent has its first result.</summary>
+    internal static ImmutableSortedDictionary<string, string> Libraries(ClusterState state, NodeName self, CollationFacts? facts) =>
+        state.FeatureLevel < FeatureLevels.ProfileLevel ? CollationFacts.NoLibraries : facts?.Libraries ?? LibrariesOf(state, self);
 
     /// <summary>The warning to which an operator consents before a planned promotion.</summary>
     public static string Warning(string member) =>
@@ -40,9 +72,10 @@ public static class CollationRules
             ? $"collation \"{first.Name}\" in database {first.Database} has {(first.Actual.Length > 0 ? $"version {first.Actual}" : "no library")} "
                 + $"here, but {first.Recorded} is recorded"
                 + (facts.Mismatches.Length > 1 ? $" ({facts.Mismatches.Length} mismatches in all)" : "")
-            : DifferenceToLeader(state, self, facts.LibcVersion);
+            : Difference(state, self, facts.Libraries) ?? DifferenceToLeader(state, self, facts.LibcVersion);
+        string effect = DiffersFromPrimary(state, self) ? ", and it gets no readers" : "";
         return difference is null ? null
-            : new(ProblemCodes.Collation, $"{difference}, so indexes on text can give wrong results on this member; {Guide}");
+            : new(ProblemCodes.Collation, $"{difference}, so indexes on text can give wrong results on this member{effect}; {Guide}");
     }
 
     /// <summary>Why the check is incomplete. Empty if it is complete.</summary>
@@ -60,6 +93,21 @@ public static class CollationRules
         state.FeatureLevel < FeatureLevels.CollationLevel ? null
         : facts is null ? state.Members.GetValueOrDefault(self)?.Report.LibcVersion
         : facts.LibcVersion;
+
+    private static ImmutableSortedDictionary<string, string> LibrariesOf(ClusterState state, NodeName node) =>
+        state.Members.GetValueOrDefault(node) is { } member ? MemberTags.Of(member.Report).Libraries : CollationFacts.NoLibraries;
+
+    private static string? Difference(ClusterState state, NodeName self, ImmutableSortedDictionary<string, string> own)
+    {
+        // A winner has written nothing before its promotion, so the member that was promoted last stays the reference.
+        if (state.IsStandbyCluster || state.LatestPromotion?.Node is not { } primary || primary == self) return null;
+        foreach ((string library, string expected) in LibrariesOf(state, primary))
+        {
+            if (own.TryGetValue(library, out string? version) && version != expected)
+                return $"{library} has version {version} here, but {expected} on {primary}";
+        }
+        return null;
+    }
 
     private static string? DifferenceToLeader(ClusterState state, NodeName self, string? own)
     {

@@ -8,7 +8,11 @@ namespace Patroni.Raft.StateMachine.Members;
 /// <summary>How an election would end now.</summary>
 /// <param name="Winner">The winner, or null when nobody may lead.</param>
 /// <param name="Verdicts">Everybody who answered: eligible ones best first, then the refused by name.</param>
-public sealed record ElectionResult(Stand? Winner, ImmutableArray<CandidateVerdict> Verdicts);
+public sealed record ElectionResult(Stand? Winner, ImmutableArray<CandidateVerdict> Verdicts)
+{
+    /// <summary>The best candidate, if the winner is its substitute (<see cref="SubstituteRules"/>); otherwise null.</summary>
+    public Stand? Replaced { get; init; }
+}
 
 /// <summary>Judges the candidates of an election. <see cref="Takeover"/> predicts an election with the same function.</summary>
 public static class ElectionRules
@@ -61,13 +65,24 @@ public static class ElectionRules
 
         var order = new CandidateOrder(state, vacancy.FormerHolder, isPlanned: false);
         eligible.Sort((left, right) => order.Compare(left, right) is not 0 and var result ? result : left.Node.CompareTo(right.Node));
+        Stand? best = eligible.FirstOrDefault(), substitute = best is null ? null : SubstituteRules.For(state, vacancy, best);
+        if (substitute is not null)
+        {
+            refused.RemoveAll(verdict => verdict.Node == substitute.Node);
+            refused.Add(Verdict(best!, false, VerdictRule.Collations, Why.OtherLibraries.Of(substitute.Node)));
+            eligible = [substitute, .. eligible.Except([best!, substitute])];
+        }
         refused.Sort(static (left, right) => left.Node.CompareTo(right.Node));
         var verdicts = ImmutableArray.CreateBuilder<CandidateVerdict>(eligible.Count + refused.Count);
         for (int i = 0; i < eligible.Count; i++)
-            verdicts.Add(Verdict(eligible[i], true, VerdictRule.Eligible, i == 0 ? Why.Won.Of() : order.WhyBehind(eligible[0], eligible[i])));
+            verdicts.Add(Verdict(eligible[i], true, VerdictRule.Eligible, i == 0 ? Why.Won.Of() : order.WhyBehind(best!, eligible[i])));
         verdicts.AddRange(refused);
-        return new(eligible.Count > 0 ? eligible[0] : null, verdicts.ToImmutable());
+        return new(eligible.Count > 0 ? eligible[0] : null, verdicts.ToImmutable()) { Replaced = substitute is null ? null : best };
     }
+
+    /// <summary>Whether a candidate passes every check except those that ask how much WAL it has.</summary>
+    internal static bool LacksOnlyWal(ClusterState state, Vacancy vacancy, Stand stand) =>
+        Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, stand) is null;
 
     /// <summary>
     /// The source for <see cref="Elections.CatchUpRules"/>, or null. Streaming overwrites the winner's last WAL segment, so the
@@ -83,7 +98,7 @@ public static class ElectionRules
             .Where(other => other.Node != winner.Node && other.Timeline == winner.Timeline && other.History.SequenceEqual(winner.History)
                 && other.Continuity == DataContinuity.Continuous
                 && state.Members.GetValueOrDefault(other.Node) is { } member && !MemberTags.Of(member.Report).NoSync
-                && Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, other) is null)
+                && LacksOnlyWal(state, vacancy, other))
             .MinBy(static other => (Lsn)other.EndOfWal);
         return nearest is not null && nearest.EndOfWal > winner.EndOfWal ? nearest.Node : null;
     }
@@ -115,7 +130,7 @@ public static class ElectionRules
     {
         SyncState sync = state.Sync;
         if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || sync.Leader is null || sync.Covers(stand.Node, stand.Incarnation)
-            || Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, stand) is not null) return false;
+            || !LacksOnlyWal(state, vacancy, stand)) return false;
         bool HasLostData(SyncMember member) =>
             state.Members.GetValueOrDefault(member.Node)?.Report is { } report && (report.IsReverted || report.Incarnation != member.Incarnation);
         if (WalGapRules.Closes(state, vacancy, stand)) return true;

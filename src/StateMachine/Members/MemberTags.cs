@@ -46,6 +46,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>See <see cref="IsDelayed"/>. Never set below feature level 11.</summary>
     public const string DelayedKey = "$delayed";
 
+    /// <summary>See <see cref="Libraries"/>. Never set below feature level 11.</summary>
+    public const string LibrariesKey = "$libraries";
+
     private static readonly ConditionalWeakTable<MemberReport, MemberTags> Cache = [];
 
     /// <summary>Data center, zone or region that the node runs in (<c>site</c>); null when it does not say.</summary>
@@ -81,6 +84,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The applications' addresses that the node knows, with its results; null if it does not report them.</summary>
     public ImmutableArray<PathResult>? Paths { get; init; }
 
+    /// <inheritdoc cref="CollationFacts.Libraries"/>
+    public ImmutableSortedDictionary<string, string> Libraries { get; init; } = CollationFacts.NoLibraries;
+
     /// <summary>No tags.</summary>
     public static MemberTags None { get; } = new(1, false, false, false, false, null);
 
@@ -90,7 +96,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
     public static bool IsAgents(string key) =>
         key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey or DigestsKey or PathsKey
-            or AgentsNoSyncKey or DelayedKey;
+            or AgentsNoSyncKey or DelayedKey or LibrariesKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
@@ -125,6 +131,11 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The tags with <see cref="PathsKey"/>. An empty text says that the node has no such address.</summary>
     public static string WithPaths(string json, string? paths) =>
         paths is null ? json : With(json, PathsKey, new(paths, SettingScalarKind.Text));
+
+    /// <summary>The tags with <see cref="LibrariesKey"/>, whose text has one line <c>library=version</c> for each entry.</summary>
+    public static string WithLibraries(string json, ImmutableSortedDictionary<string, string> libraries) => libraries.IsEmpty
+        ? json
+        : With(json, LibrariesKey, new(string.Join('\n', libraries.Select(static one => $"{one.Key}={one.Value}")), SettingScalarKind.Text));
 
     /// <summary>Whether a member rejects the node's replication login.</summary>
     public bool IsRejectedBy(NodeName member) => RejectedBy?.Split('\n').Contains(member.Value) == true;
@@ -161,6 +172,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
                 Warnings = tags.TryGetProperty(WarningsKey, out JsonElement warnings) ? warnings.ToString() : null,
                 Digests = tags.TryGetProperty(DigestsKey, out JsonElement digests) ? digests.ToString() : null,
                 Paths = tags.TryGetProperty(PathsKey, out JsonElement paths) ? PathResult.Parse(paths.ToString()) : null,
+                Libraries = ReadLibraries(tags.TryGetProperty(LibrariesKey, out JsonElement libraries) ? libraries.ToString() : ""),
                 RejectedBy = tags.TryGetProperty(RejectedByKey, out JsonElement rejecting) ? rejecting.ToString() : null,
             };
         }
@@ -169,6 +181,12 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
             return None;
         }
     }
+
+    private static ImmutableSortedDictionary<string, string> ReadLibraries(string text) => CollationFacts.NoLibraries.SetItems(
+        from line in text.Split('\n')
+        let at = line.LastIndexOf('=')
+        where at > 0
+        select KeyValuePair.Create(line[..at], line[(at + 1)..]));
 
     /// <summary>A priority beside the flag that means 0; the flag counts when both are given.</summary>
     private static int Priority(JsonElement tags, string flag, string priority) =>

@@ -66,7 +66,12 @@ public static class Takeover
     /// <summary>The bytes of WAL that a member has received and not yet replayed.</summary>
     public static long ReplayLag(MemberReport report) => report.ReplayLsn.IsValid ? Lsn.Lag(report.ReplayLsn, report.ReachedLsn) : 0;
 
-    private static TakeoverVerdict Check(ClusterState state, Member member, TakeoverPurpose purpose) => new(member, TakeoverChecks.Run(state, member, purpose));
+    private static TakeoverVerdict Check(ClusterState state, Member member, TakeoverPurpose purpose) =>
+        new(member, TakeoverChecks.Run(state, member, purpose))
+        {
+            // An election has its own rule for such a member.
+            IsLastResort = purpose != TakeoverPurpose.AutomaticFailover && CollationRules.DiffersFromPrimary(state, member.Name),
+        };
 
     /// <summary>A running standby that cannot win still confirms the others' WAL in quorum mode, as a candidate with priority 0.</summary>
     private static TakeoverAssessment PredictElection(ClusterState state, TakeoverVerdict[] verdicts)

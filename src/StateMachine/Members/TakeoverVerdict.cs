@@ -38,6 +38,9 @@ public sealed record TakeoverVerdict(Member Member, ImmutableArray<TakeoverObsta
     /// <summary>Whether the member can take over now.</summary>
     public bool IsEligible => Obstacles.IsEmpty;
 
+    /// <summary>Whether a request without a candidate prefers every other member that has at most a lag.</summary>
+    public bool IsLastResort { get; init; }
+
     /// <summary>The first obstacle that the caller does not wait for, or null.</summary>
     /// <param name="awaited">The caller waits for this kind and for lesser kinds.</param>
     public TakeoverObstacle? Obstacle(ObstacleKind? awaited = null) => Obstacles.FirstOrDefault(obstacle => !(obstacle.Kind <= awaited));
@@ -55,7 +58,11 @@ public sealed record TakeoverAssessment(ImmutableArray<TakeoverVerdict> Verdicts
     public string Refusal => $"no good candidates have been found: {Refusals}";
 
     /// <summary>The best member that has no obstacles other than the awaited ones, or null.</summary>
-    public NodeName? Best(ObstacleKind? awaited = null) => Verdicts.FirstOrDefault(one => one.Obstacle(awaited) is null)?.Member.Name;
+    public NodeName? Best(ObstacleKind? awaited = null)
+    {
+        bool hasChoice = Verdicts.Any(static one => !one.IsLastResort && one.Obstacle(ObstacleKind.Lag) is null);
+        return Verdicts.FirstOrDefault(one => one.Obstacle(awaited) is null && !(hasChoice && one.IsLastResort))?.Member.Name;
+    }
 
     /// <summary>The verdicts that match a request. Null matches every member.</summary>
     public TakeoverAssessment Only(NodeName? candidate, string? site = null) => new(Verdicts.RemoveAll(one =>

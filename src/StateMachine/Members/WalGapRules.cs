@@ -10,12 +10,13 @@ internal static class WalGapRules
     /// <summary>
     /// The WAL that the promotion of this winner must keep; null if there is no promotion, or no check yet.
     /// </summary>
-    public static ElectedWal? ElectedWith(ClusterState state, Vacancy vacancy, Stand winner)
+    public static ElectedWal? ElectedWith(ClusterState state, Vacancy vacancy, Stand winner, bool isSubstitute)
     {
         if (state.FeatureLevel < FeatureLevels.EvidenceLevel || state.IsStandbyCluster) return null;
         bool isSwitchover = vacancy.Reason == VacancyReason.Switchover && ElectionRules.HasShutdown(state, vacancy, winner);
         return new(new(winner.Timeline, winner.EndOfWal),
-            IsPromised: (state.Sync.Leader is not null || isSwitchover) && !Fitness.AcceptsDataLoss(state, winner.Node));
+            IsPromised: (state.Sync.Leader is not null || isSwitchover || isSubstitute)
+                && !Fitness.AcceptsDataLoss(state, winner.Node));
     }
 
     /// <summary>The gap that the holder of a lease has reported under that lease, or null.</summary>

@@ -14,6 +14,8 @@ public sealed record ReplicationMemory
     public (Lsn Lsn, long AtMs) WalArrived { get; init; }
     /// <summary>How far the standby had replayed at the last look, and when it was first seen there.</summary>
     public (Lsn Lsn, long AtMs) Replayed { get; init; }
+    /// <summary>The epoch of the current lease, and when this agent first saw it.</summary>
+    public (Epoch? Epoch, long AtMs) EpochSeen { get; init; }
     /// <summary>When the standby was last seen streaming, in CLOCK_BOOTTIME milliseconds; 0 if never.</summary>
     public long StreamedMs { get; init; }
     /// <summary>Whether recovery stands still over a bad record.</summary>
@@ -79,6 +81,7 @@ public sealed record ReplicationMemory
                 ? (won.Epoch, wal.End)
                 : Checked,
             DistrustsArchive = DistrustsArchiveAfter(world, server),
+            EpochSeen = world.State.Lease?.Epoch == EpochSeen.Epoch ? EpochSeen : (world.State.Lease?.Epoch, world.NowMs),
             StreamedMs = server is StandbyServer { IsStreaming: true } ? lookedMs : StreamedMs,
             WalArrived = server is StandbyServer { IsStreaming: true } streaming && streaming.EndOfWal > WalArrived.Lsn
                 ? (streaming.EndOfWal, lookedMs)

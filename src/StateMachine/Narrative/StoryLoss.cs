@@ -87,7 +87,9 @@ internal static class StoryLoss
         // The election records confirmations for an abandoned timeline only if the winner has no record of that timeline.
         bool isAbandonedSafely = elected is { AbandonedTimeline: not null, ConfirmedBy: not null }
             && !isReverted && !isRefilled && closed is null && vanished.Length == 0;
-        if ((closed is not null || (counted.Contains(elected.Winner) && elected.Winner != set.Leader))
+        // A substitute is promoted only with all WAL of the candidate that it replaces.
+        NodeName proven = elected.Replaced ?? elected.Winner;
+        if ((closed is not null || (counted.Contains(proven) && proven != set.Leader))
             && (!mayLackOwnWal || isAbandonedSafely))
         {
             (bool areEnough, string answers) = closed is null
@@ -205,7 +207,7 @@ internal static class StoryLoss
     private static (bool AreEnough, string Sentence) Answers(int quorum, NodeName[] counted, LeaderElected elected)
     {
         if (quorum == 0) return (true, "");
-        NodeName[] others = [.. counted.Where(node => node != elected.Winner)];
+        NodeName[] others = [.. counted.Where(node => node != (elected.Replaced ?? elected.Winner))];
         CandidateVerdict? won = elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner);
         // Without recorded confirmations, the event proves something only about members on the winner's timeline.
         string[] answers = [.. elected.Candidates

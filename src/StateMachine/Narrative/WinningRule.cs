@@ -16,6 +16,8 @@ public sealed record WinningRule(string Rule, string Sentence)
         CandidateVerdict? best = candidates.FirstOrDefault(verdict => verdict.Node == winner);
         CandidateVerdict? next = candidates.FirstOrDefault(verdict => verdict.Eligible && verdict.Node != winner);
         if (best is null) return new("election.by-creation", $"{winner} bootstrapped the cluster");
+        if (candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations) is { } replaced)
+            return new("election.by-collations", $"{winner} took over with the WAL of {replaced.Node}, which had other collation libraries");
         if (next is null) return new("election.by-default", $"{winner} was the only eligible candidate, with WAL up to {best.EndOfWal}");
         if (best.Timeline != next.Timeline)
             return new("election.by-timeline", $"{winner} had a newer timeline ({best.Timeline}) than {next.Node} ({next.Timeline})");

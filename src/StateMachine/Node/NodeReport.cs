@@ -114,6 +114,7 @@ internal static class NodeReport
             : MemberTags.WithoutSync(world.Report.TagsJson, world.State.FeatureLevel);
         if (world is { Server: StandbyServer { AppliesLate: true }, State.FeatureLevel: >= FeatureLevels.ProfileLevel })
             tags = MemberTags.WithDelay(tags);
+        tags = MemberTags.WithLibraries(tags, CollationRules.Libraries(world.State, world.Self, world.Postgres.Collations));
         if (known.Slots.ClaimsCopyTurn) tags = MemberTags.WithCopyTurn(tags);
         return FeedSlots.AreUnready(world, known.Slots.Copies) ? MemberTags.WithUnreadyFeeds(tags) : tags;
     }

@@ -185,6 +185,7 @@ public sealed class NodeRule
     internal static readonly NodeRule LeaderStartToPromote = new("leader.start-to-promote", RuleKind.Routine);
     internal static readonly NodeRule LeaderStarting = new("leader.starting", RuleKind.Routine);
     internal static readonly NodeRule LeaderStopStandby = new("leader.stop-standby", RuleKind.Routine);
+    internal static readonly NodeRule LeaderSubstitute = new("leader.substitute", RuleKind.Routine);
     internal static readonly NodeRule LeaderSyncAlone = new("leader.sync-alone", RuleKind.Routine);
     internal static readonly NodeRule LeaderSyncRestore = new("leader.sync-restore", RuleKind.Routine);
     internal static readonly NodeRule LeaderUnprotected = new("leader.unprotected", RuleKind.Routine);

@@ -64,6 +64,8 @@ internal static class Why
     public static readonly Plain OtherSite = new("election.behind-site", "it is not in the former primary's site, and the winner is");
     public static readonly With<int, int> PriorityBelowWinner = new("election.behind-priority", "failover_priority {0} is below the winner's {1}");
     public static readonly Plain OtherCollations = new("election.behind-collations", "it has a collation mismatch, and the winner has none");
+    public static readonly With<NodeName> OtherLibraries = new("election.collations",
+        "it has other collation libraries than the primary, and {0} can take over with all its WAL");
     public static readonly Plain EqualToWinner = new("election.behind-name", "tied with the winner, whose name sorts first");
     public static readonly With<NodeName> OpenToAnother = new("election.narrowed",
         "the first round of this election is reserved for {0}");

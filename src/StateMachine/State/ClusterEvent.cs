@@ -177,6 +177,10 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public NodeName? WalSource { get; init; }
 
+    /// <summary>The best candidate, if the winner was elected as its substitute.</summary>
+    [JsonIgnore]
+    internal NodeName? Replaced => Candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations)?.Node;
+
     /// <summary>Whether the winner checks its WAL files before its promotion. Left out if it does not.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool ChecksWal { get; init; }

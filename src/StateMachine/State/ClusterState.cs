@@ -284,6 +284,13 @@ public sealed record SyncState(NodeName? Leader, ImmutableArray<SyncMember> Stan
     public bool Covers(NodeName node, Incarnation incarnation) =>
         (node == Leader && incarnation == LeaderIncarnation) || Contains(node, incarnation);
 
+    /// <summary>The standbys under another leader. The present leader has every acknowledged commit, and joins them.</summary>
+    internal ImmutableArray<SyncMember> StandbysUnder(NodeName leader) =>
+    [
+        .. Standbys.Where(member => member.Node != leader).Append(new(Leader!.Value, LeaderIncarnation))
+            .OrderBy(static member => member.Node),
+    ];
+
     /// <summary>Whether a node with this life of its data is a standby of the set.</summary>
     public bool Contains(NodeName node, Incarnation incarnation)
     {

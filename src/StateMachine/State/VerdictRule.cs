@@ -45,6 +45,8 @@ public readonly record struct VerdictRule(string Id)
     public static readonly VerdictRule Barred = new("election.barred");
     /// <summary>It is in maintenance, and another can lead.</summary>
     public static readonly VerdictRule Maintenance = new("election.maintenance");
+    /// <summary>It has other collation libraries than the primary, and another member can lead with its WAL.</summary>
+    public static readonly VerdictRule Collations = new("election.collations");
 
     /// <summary>The id.</summary>
     public override string ToString() => Id;

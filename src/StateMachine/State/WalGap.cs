@@ -5,8 +5,8 @@ namespace Patroni.Raft.StateMachine.State;
 /// <summary>The WAL that an election has counted for its winner, which the promotion must keep.</summary>
 /// <param name="End">The position with which the winner was elected.</param>
 /// <param name="IsPromised">
-/// Whether a gap forbids the promotion. That is so in synchronous mode and in a switchover, unless the operator has
-/// accepted data loss.
+/// Whether a gap forbids the promotion. That is so in synchronous mode, in a switchover and for a substitute, unless
+/// the operator has accepted data loss.
 /// </param>
 public sealed record ElectedWal(WalPosition End, bool IsPromised);
 

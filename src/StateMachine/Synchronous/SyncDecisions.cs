@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Synchronous;
 
@@ -19,6 +20,12 @@ internal static class SyncDecisions
     internal static Decision? PrepareSynchronous(NodeView view, LeaderLease lease)
     {
         SyncState sync = view.State.Sync;
+        if (sync.Leader is { } replaced && replaced != view.Self && view.State.FeatureLevel >= FeatureLevels.ProfileLevel)
+        {
+            // Only a substitute finds another member there, and it comes here after the check of its WAL files.
+            return Decision.Do(NodeRule.LeaderSubstitute, $"{view.Self} has all WAL of {replaced}; taking over the synchronous set",
+                new Propose(new SetSyncState(lease.Epoch, sync.Version, view.Self, sync.StandbysUnder(view.Self), sync.Quorum)));
+        }
         if (!SyncKeeper.IsManaged(view.State) || SyncKeeper.NamesBeforePromotion(view) is not { } wanted) return null;
         // Availability comes first where the mode is not strict. Without a set no names were prepared, and to prove them takes checkpoints.
         bool goesAlone = sync.Leader is null || view.Memory.Sync.Failure.Length > 0 || view.Memory.Sync.BeforeAlone?.Epoch == lease.Epoch;

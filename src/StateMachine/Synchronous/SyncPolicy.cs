@@ -56,6 +56,7 @@ public static class SyncPolicy
         int count = settings.SynchronousNodeCount;
         List<Candidate> able = [];
         bool MayLead(Member member) => Takeover.Judge(state, member, TakeoverPurpose.InPrinciple).IsEligible;
+        bool Differs(Member member) => CollationRules.DiffersFromPrimary(state, member.Name);
         void Drop(SyncReason reason, Predicate<Candidate> isDropped)
         {
             if (passedOver is not null)
@@ -99,6 +100,7 @@ public static class SyncPolicy
         {
             int order = MayLead(right.Member).CompareTo(MayLead(left.Member));
             if (order == 0) order = left.Doubt.CompareTo(right.Doubt);
+            if (order == 0) order = Differs(left.Member).CompareTo(Differs(right.Member));
             if (order == 0 && settings.RequiresLogicalSlots) order = left.Tags.HasUnreadyFeeds.CompareTo(right.Tags.HasUnreadyFeeds);
             if (order == 0) order = CandidateRank.Of(state, left.Member.Name).CompareTo(CandidateRank.Of(state, right.Member.Name));
             if (order == 0) order = right.Tags.SyncPriority.CompareTo(left.Tags.SyncPriority);

@@ -34,6 +34,7 @@ public sealed class CollationScannerTests
             Assert.False(scanner.IsComplete);
             await Wait.UntilAsync("the mismatch", async () => await ScanAsync() is ["used"]);
             Assert.True(scanner.IsComplete);
+            Assert.Contains("ICU for locale de", (await Wait.ForAsync("a round", () => scanner.ScanAsync(primary.Settings, major, default))).Libraries.Keys);
 
             await using NpgsqlCommand take = new("BEGIN; LOCK pg_class", zoo);
             await take.ExecuteNonQueryAsync();
