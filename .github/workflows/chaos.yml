@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        options: [--layout both, --mode quorum --fast, --sites, --best-copy, --lasting, --false-alarms, --profile planned, --profile lasting, --profile lasting --fast]
+        options: [--layout both, --mode quorum, --sites, --best-copy, --lasting, --false-alarms, --profile planned, --profile lasting, --profile lasting --fast]
     steps:
       - uses: actions/checkout@v5
         with:
