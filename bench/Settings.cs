@@ -58,7 +58,7 @@ internal static class Settings
     {
         ["scope"] = plan.Scope,
         ["name"] = node.Name,
-        ["restapi"] = new JsonObject { ["listen"] = node.Api, ["connect_address"] = node.Api },
+        ["restapi"] = new JsonObject { ["listen"] = node.Api, ["connect_address"] = node.Api, ["allowlist"] = new JsonArray("0.0.0.0/0") },
         ["bootstrap"] = new JsonObject
         {
             ["dcs"] = new JsonObject

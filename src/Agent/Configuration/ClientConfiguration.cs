@@ -24,6 +24,9 @@ public sealed record ClientConfiguration
     /// <summary><c>raft.password</c>: the cluster's secret, which entitles to see and change the Raft group; <c>null</c> when the file has none.</summary>
     public string? RaftPassword { get; init; }
 
+    /// <summary><c>raft.tls</c>, whose key can sign requests; <c>null</c> when the file has no complete section.</summary>
+    public RaftTlsFiles? RaftTls { get; init; }
+
     /// <summary>Why the file of a password is unusable. This is no error yet, because reading the status needs no password.</summary>
     public string? PasswordProblem { get; init; }
 
@@ -70,9 +73,16 @@ public sealed record ClientConfiguration
             Urls = [.. own.Concat(nodes.Count == 0 ? PartnerGuesses(first) : []).Distinct()],
             Ctl = tls?.Apply(ctl, Scheme(first.Section("restapi")) == "https") ?? ctl,
             RaftPassword = NodeConfigurationReader.Text(first.Section("raft"), "password"),
+            // In a file for the whole cluster, only the key of this machine's node exists here.
+            RaftTls = documents.Select(d => RaftTlsOf(d.Section("raft.tls"), baseDirectory)).FirstOrDefault(static files => File.Exists(files?.KeyFile)),
             PasswordProblem = unusable.Count == 0 ? null : string.Join("; ", unusable),
         }, problems);
     }
+
+    private static RaftTlsFiles? RaftTlsOf(SettingMap tls, string baseDirectory) =>
+        NodeConfigurationReader.FilePath(tls, "certfile", baseDirectory) is { } certificate
+        && NodeConfigurationReader.FilePath(tls, "keyfile", baseDirectory) is { } key
+        && NodeConfigurationReader.FilePath(tls, "cafile", baseDirectory) is { } authorities ? new(certificate, key, authorities) : null;
 
     private static Uri? ApiUrl(SettingMap d)
     {

@@ -23,6 +23,8 @@ internal static partial class LocalConfigurationRules
             if (SettingLimits.Check(d.Section(path)) is { } excess) ofNew.Add(excess with { Path = path });
         }
 
+        if (SettingMask.WhyRefused(d.Section("bootstrap.dcs")) is { } masked) Conflict(ofNew, "bootstrap.dcs", d.Find("bootstrap.dcs"), masked);
+
         bool hasData = NodeConfigurationReader.FilePath(d.Section("postgresql"), "data_dir", baseDirectory) is { } data
             && DataDirectory.HasCluster(data);
         foreach (var problem in ofNew)

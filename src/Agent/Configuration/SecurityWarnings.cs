@@ -11,7 +11,7 @@ public static class SecurityWarnings
     /// <summary>The codes that apply to a node.</summary>
     public static IEnumerable<string> Of(NodeConfiguration node)
     {
-        if (IsOpen(node.RestApi)) yield return SecurityCodes.OpenApi;
+        if (HasSamplePassword(node.RestApi)) yield return SecurityCodes.SampleApiPassword;
         if (IsWeak(node.Raft.Password) || IsWeak(node.Raft.SecondPassword)) yield return SecurityCodes.WeakRaftPassword;
         LocalPostgres? roles = node.Postgresql;
         if ((node.Raft.SecondPassword ?? node.RestApi.Authentication?.Second?.Password
@@ -25,16 +25,8 @@ public static class SecurityWarnings
     private static bool IsWeak(string? password) =>
         password is not null && (password.Length < SecurityCodes.ShortestPassword || PublishedPasswords.Contains(password));
 
-    private static bool IsOpen(RestApiSettings api) =>
+    private static bool HasSamplePassword(RestApiSettings api) =>
         !api.Listen.IsLoopback && api.VerifyClient == VerifyClient.None
-        && (api.Authentication is not { Password: { Length: > 0 } password } || PublishedPasswords.Contains(password)
-            || PublishedPasswords.Contains(api.Authentication.Second?.Password ?? ""))
-        && (api.AllowlistIncludeMembers || api.Allowlist.IsEmpty || !api.Allowlist.All(IsLoopbackNetwork));
-
-    private static bool IsLoopbackNetwork(string entry)
-    {
-        string[] parts = entry.Trim().Split('/');
-        return new HostPort(parts[0], 0).IsLoopback
-            && (parts.Length == 1 || (int.TryParse(parts[1], out int prefix) && prefix >= (entry.Contains(':') ? 128 : 8)));
-    }
+        && (PublishedPasswords.Contains(api.Authentication?.Password)
+            || PublishedPasswords.Contains(api.Authentication?.Second?.Password));
 }

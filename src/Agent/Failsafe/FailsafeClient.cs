@@ -13,13 +13,13 @@ namespace Patroni.Raft.Agent.Failsafe;
 /// <summary>
 /// Sends the questions of failsafe mode to the other nodes' REST APIs: <c>POST /failsafe</c> as Patroni sends it, with our epoch under <c>raft</c>.
 /// </summary>
-public sealed partial class FailsafeClient(ConfigurationStore configuration, NodeKey? nodeKey, ILogger logger) : IDisposable
+public sealed partial class FailsafeClient(ConfigurationStore configuration, RequestKey? key, ILogger logger) : IDisposable
 {
     /// <summary>The header of an answer that holds a standby's timeline and the position at which it would resume streaming.</summary>
     public const string PositionHeader = "raft-resume";
 
     private const string StatusPath = "/patroni";
-    private readonly PeerApi api = new(configuration, nodeKey);
+    private readonly PeerApi api = new(configuration, key);
 
     /// <summary>Asks everybody at once; true when every member said yes.</summary>
     /// <param name="round">Whom and what.</param>

@@ -7,6 +7,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
@@ -168,7 +169,7 @@ internal sealed partial class ConfigurationKeeper
         string ident = files.IdentProblem is { } map ? $"postgresql.pg_ident: {map}; pg_ident.conf was not changed" : "";
         string timings = TimingCheck.Trouble(voter.Configuration.Current, voter.Cluster.Current.State) ?? "";
         string[] told = failure.Length > 0 ? [failure, timings, commands.Trouble] : [hba, ident, settings, timings, commands.Trouble];
-        return string.Join("; ", told.Where(static text => text.Length > 0));
+        return PublicText.OfParameters(string.Join("; ", told.Where(static text => text.Length > 0)), instance.Settings);
     }
 
     /// <summary>The turn goes on with the new settings, and so it waits until the connections of the former ones are closed.</summary>

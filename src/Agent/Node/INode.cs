@@ -103,8 +103,8 @@ public interface INode
     /// <summary>Who this node is in its Raft group.</summary>
     RaftIdentity RaftIdentity { get; }
 
-    /// <summary>Proves that a request comes from a holder of the cluster's secret; null when it has none.</summary>
-    NodeKey? NodeKey { get; }
+    /// <summary>Proves that a request comes from a holder of raft.password or raft.tls; null without both.</summary>
+    RequestKey? RequestKey { get; }
 }
 
 /// <summary>A voter of the Raft group.</summary>

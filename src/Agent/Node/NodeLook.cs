@@ -9,6 +9,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
@@ -267,8 +268,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             foreach (PendingSetting setting in status.PendingRestart)
             {
                 json.WriteStartObject(setting.Name);
-                json.WriteString("old_value", PublicText.OfParameter(setting.Name, setting.OldValue));
-                json.WriteString("new_value", PublicText.OfParameter(setting.Name, setting.NewValue));
+                json.WriteString("old_value", SettingMask.OfParameter(setting.Name, setting.OldValue));
+                json.WriteString("new_value", SettingMask.OfParameter(setting.Name, setting.NewValue));
                 json.WriteEndObject();
             }
             json.WriteEndObject();

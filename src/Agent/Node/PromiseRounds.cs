@@ -15,7 +15,7 @@ namespace Patroni.Raft.Agent.Node;
 /// <summary>Failsafe mode beside the loop: the promises that this node gives, and the rounds in which it asks for them as primary.</summary>
 internal sealed class PromiseRounds(Voter voter, LocalInstance instance, Func<bool> mayBeWritable) : IDisposable
 {
-    private readonly FailsafeClient client = new(voter.Configuration, voter.Raft.NodeKey, voter.Loggers.CreateLogger<FailsafeClient>());
+    private readonly FailsafeClient client = new(voter.Configuration, voter.Raft.RequestKey, voter.Loggers.CreateLogger<FailsafeClient>());
     private readonly ConcurrentQueue<PromisedRound> promised = new();
     private int asking;
     private volatile ToldSlots toldSlots = new(Epoch.None, []);

@@ -81,8 +81,8 @@ public abstract partial class VoterAgent : ISecretsCheck, ILocalNode
     /// <inheritdoc cref="INode.RaftIdentity"/>
     public RaftIdentity RaftIdentity => RaftViews.Identity(Voter.Raft, Voter.Configuration.Current);
 
-    /// <inheritdoc cref="INode.NodeKey"/>
-    public NodeKey? NodeKey => Voter.Raft.NodeKey;
+    /// <inheritdoc cref="INode.RequestKey"/>
+    public RequestKey? RequestKey => Voter.Raft.RequestKey;
 
     /// <inheritdoc cref="INode.ProposeAsync"/>
     public Task<Outcome> ProposeAsync(Command command, Requester? by, TimeSpan timeout, CancellationToken cancellation) =>

@@ -10,7 +10,7 @@ namespace Patroni.Raft.Agent.Raft;
 /// <summary>
 /// Sends requests to the REST APIs of other nodes: signed with the cluster's secret, with the certificates of the <c>ctl</c> section as it is now.
 /// </summary>
-public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) : IDisposable
+public sealed class PeerApi(ConfigurationStore configuration, RequestKey? key) : IDisposable
 {
     private readonly Lock gate = new();
     private (CtlSettings Settings, HttpClient Http)? client;
@@ -25,8 +25,8 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
     public async Task<HttpResponseMessage> PostAsync(string url, Addressee? addressee, byte[] json, CancellationToken cancellation)
     {
         CtlSettings ctl = configuration.Current.Ctl;
-        // With the cluster's secret the request is signed; a password is not shown to whoever reads along.
-        for (BasicCredentials? user = nodeKey is null ? ctl.Authentication : null; ; user = user.Second)
+        // With raft.password the signature is enough; a password is not shown to whoever reads along.
+        for (BasicCredentials? user = key is NodeKey ? null : ctl.Authentication; ; user = user.Second)
         {
             using var request = new HttpRequestMessage(HttpMethod.Post, ctl.Secure(new(url))) { Content = new ByteArrayContent(json) };
             request.Content.Headers.ContentType = new("application/json");
@@ -68,7 +68,7 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
             var handler = new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, SslOptions = NodeRequestTls.Of(ctl, ctl.Insecure) };
             handler.ConnectCallback = ConnectAsync;
             // The one before is left to who asks by it at this moment: its end would be taken for no answer, which in failsafe mode costs the primary.
-            client = (ctl, new(new NodeSigning(_ => nodeKey, handler)) { Timeout = Timeout.InfiniteTimeSpan });
+            client = (ctl, new(new NodeSigning(_ => key, handler)) { Timeout = Timeout.InfiniteTimeSpan });
             return client.Value.Http;
         }
     }

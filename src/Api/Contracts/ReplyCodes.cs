@@ -26,4 +26,7 @@ public static class ReplyCodes
 
     /// <summary>The cluster requires TLS, and a change or a password arrived over plain HTTP.</summary>
     public const string TlsRequired = "tls.required";
+
+    /// <summary>The node has no access rule, so it accepts only signed requests and local administrators. No password helps.</summary>
+    public const string NoAccessRule = "access.no_rule";
 }

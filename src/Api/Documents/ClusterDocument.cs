@@ -26,7 +26,7 @@ internal static class ClusterDocument
     /// <summary>The state of the other members on a node that has had no quorum for a ttl.</summary>
     private const string Unknown = "unknown";
 
-    public static ClusterResponse Build(NodeSnapshot snapshot, bool withRequester = false)
+    public static ClusterResponse Build(NodeSnapshot snapshot, bool isProven = false)
     {
         ClusterState state = snapshot.State;
         Lsn leaderLsn = StateReadings.LeaderLsn(state);
@@ -35,7 +35,7 @@ internal static class ClusterDocument
             from condition in conditions
             where condition.Source == ConditionSource.Setup
             select new WarningInfo(condition.Code, condition.Message, [.. condition.Members.Select(static name => name.Value)]));
-        OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow, withRequester) : null;
+        OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow, isProven) : null;
         UpgradeInfo? upgrade = state.Upgrade is { IsFinished: false } open
             ? new(open.From, open.To, open.IsRolledBack, $"{state.SystemIdentifier}", open.NextStep, open.KeptReserve?.Value)
             : null;

@@ -89,11 +89,12 @@ internal sealed class ExplainDocument(INode node)
             new VoterHealth(member.Name.Length > 0 ? member.Name : member.Address, member.LastSeenMs <= limitMs, false))];
     }
 
-    /// <summary>Told anew only when something happened: a console asks every other second.</summary>
+    /// <summary>Told anew only when something happened: a console asks every other second. Every client gets the masks.</summary>
     private ImmutableArray<LeadershipStory> Stories(ImmutableArray<EventRecord> events)
     {
         Told known = Volatile.Read(ref told);
-        if (known.Events != events) Volatile.Write(ref told, known = new(events, LeadershipStories.Tell(events)));
+        if (known.Events != events)
+            Volatile.Write(ref told, known = new(events, LeadershipStories.Tell([.. events.Select(PublicRecords.WithMasks)])));
         return known.Stories;
     }
 

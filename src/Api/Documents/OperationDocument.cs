@@ -9,11 +9,12 @@ namespace Patroni.Raft.Api.Documents;
 /// <summary>An operation as the API shows it. Every node runs the planner to say what the operation waits for.</summary>
 internal static class OperationDocument
 {
-    public static OperationInfo Build(Operation operation, ClusterState state, DateTimeOffset now, bool withRequester)
+    public static OperationInfo Build(Operation operation, ClusterState state, DateTimeOffset now, bool isProven)
     {
+        Operation shown = isProven ? operation : PublicRecords.Of(operation);
         bool runs = operation.Status == OperationStatus.Running;
         return new(operation.Id, operation.Kind, operation.Status.ToString().ToLowerInvariant(),
-            SettingJson.ParseObject(operation.Parameters, new List<ConfigurationProblem>()) ?? SettingMap.Empty, Time(operation.StartedUnixMs),
+            SettingJson.ParseObject(shown.Parameters, new List<ConfigurationProblem>()) ?? SettingMap.Empty, Time(operation.StartedUnixMs),
             operation.Step.Name,
             Member: operation.Step.Node?.Value,
             WaitingFor: Given(OperationRules.WaitsFor(operation, new(state, now.ToUnixTimeMilliseconds()))),
@@ -22,8 +23,8 @@ internal static class OperationDocument
                 .Select(static task => task.Node.Value)),
             Ended: runs ? null : Time(operation.ChangedUnixMs),
             Result: Given(operation.Reason),
-            By: withRequester ? Given(operation.By?.Name) : null,
-            Reason: withRequester ? Given(operation.By?.Reason) : null,
+            By: Given(shown.By?.Name),
+            Reason: Given(shown.By?.Reason),
             Findings: Omitted.IfEmpty(operation.Step.Tasks.Where(static task => task.State == TaskState.Done).SelectMany(
                 static task => task.Reason.Split('\n', StringSplitOptions.RemoveEmptyEntries), static (task, line) => $"{task.Node}: {line}")));
     }

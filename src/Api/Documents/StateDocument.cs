@@ -2,6 +2,7 @@ using System.Text.Json;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Assessment;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
@@ -12,7 +13,7 @@ namespace Patroni.Raft.Api.Documents;
 internal static class StateDocument
 {
     /// <summary>The state, with this node's view of the remote primary of a standby cluster.</summary>
-    public static StateResponse Build(ClusterState state, SiteView? site = null) => new(
+    public static StateResponse Build(ClusterState state, SiteView? site = null, bool isProven = false) => new(
         Initialize: state.SystemIdentifier == 0 ? null : state.SystemIdentifier.ToString(),
         Leader: state.Leader?.Value,
         Status: new(
@@ -20,7 +21,7 @@ internal static class StateDocument
             Slots: SlotPositions.OfCluster(state).ToDictionary(static slot => slot.Name, static slot => slot.Position.Value),
             RetainSlots: SlotPositions.Retained(state)),
         Members: state.Members.Values.ToDictionary(static member => member.Name.Value, member => MemberKeyDocument.Build(state, member)),
-        Config: ApiJson.ParseTree(state.Config.Json),
+        Config: ApiJson.ParseTree(isProven ? state.Config.Json : SettingMask.OfJson(state.Config.Json)),
         ConfigVersion: state.Config.Version,
         Failover: state.Handover is { } request ? Failover(request) : null,
         Sync: Sync(state.Sync),
@@ -36,7 +37,9 @@ internal static class StateDocument
         StandbyCluster: state.Settings.Remote is { } remote
             ? new(remote.Host, remote.SlotName, site?.Receiver, site?.LagBytes is null ? null : site.Timeline.Value, site?.LagBytes)
             : null,
-        Operation: state.Operation is { } operation ? JsonSerializer.SerializeToElement(operation with { By = null }, StateJson.Default.Operation) : null,
+        Operation: state.Operation is { } operation
+            ? JsonSerializer.SerializeToElement(isProven ? operation with { By = null } : PublicRecords.Of(operation), StateJson.Default.Operation)
+            : null,
         Upgrade: state.Upgrade is { } upgrade ? JsonSerializer.SerializeToElement(upgrade, StateJson.Default.MajorUpgrade) : null,
         Proxies: state.Proxies?.Select(proxy => Proxy(state, proxy)).ToList());
 

@@ -18,6 +18,7 @@ internal sealed class StatusView
     private byte[]? cluster;
     private byte[]? history;
     private byte[]? config;
+    private byte[]? maskedConfig;
     private byte[]? metrics;
 
     /// <summary>Works a snapshot out.</summary>
@@ -76,6 +77,7 @@ internal sealed class StatusView
     public byte[] Cluster => cluster ??= ClusterDocument.ToBytes(ClusterDocument.Build(Snapshot));
     public byte[] History => history ??= ApiJson.ToBytes(HistoryDocument.Build(State));
     public byte[] Config => config ??= Json.PythonJsonWriter.Format(State.Config.Json);
+    public byte[] MaskedConfig => maskedConfig ??= Json.PythonJsonWriter.Format(SettingMask.OfJson(State.Config.Json));
     /// <summary>The metrics without those that depend on the clock.</summary>
     public byte[] Metrics(RaftMetrics raft) => metrics ??= MetricsDocument.Build(this, raft);
 

@@ -82,6 +82,6 @@ internal static class ClusterOperationEndpoints
         ? "No operation is running."
         : $"The cluster has no such operation. It keeps the newest {Operation.Capacity}; see 'patroni-raft operation list'.");
 
-    private static OperationInfo Info(ApiContext api, Operation operation, ClusterState state, bool withRequester = true) =>
-        OperationDocument.Build(operation, state, api.Options.Clock.GetUtcNow(), withRequester);
+    private static OperationInfo Info(ApiContext api, Operation operation, ClusterState state, bool isProven = true) =>
+        OperationDocument.Build(operation, state, api.Options.Clock.GetUtcNow(), isProven);
 }

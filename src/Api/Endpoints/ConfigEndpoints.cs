@@ -55,7 +55,7 @@ internal static class ConfigEndpoints
             return;
         }
         SetVersion(context, view.State.Config.Version);
-        await Reply.Json(context, 200, view.Config);
+        await Reply.Json(context, 200, await api.Access.IsProvenAsync(context) ? view.Config : view.MaskedConfig);
     }
 
     /// <summary>

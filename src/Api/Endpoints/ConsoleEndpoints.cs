@@ -10,7 +10,8 @@ internal static class ConsoleEndpoints
 {
     private static readonly ConsolePage Page = ConsolePage.Read();
 
-    public static Task Events(HttpContext context, ApiContext api) => Reply.Json(context, EventList.Build(api.View.State));
+    public static async Task Events(HttpContext context, ApiContext api) =>
+        await Reply.Json(context, EventList.Build(api.View.State, await api.Access.IsProvenAsync(context)));
 
     public static Task Trend(HttpContext context, ApiContext api) => EventsEndpoints.TryRead(context.Request, "since", 0, out long since)
         ? Reply.Json(context, api.Trend.Since(since))

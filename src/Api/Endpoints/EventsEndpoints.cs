@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.State;
@@ -24,24 +25,24 @@ internal static class EventsEndpoints
         else await List(context, api, await api.Access.IsProvenAsync(context));
     }
 
-    private static Task List(HttpContext context, ApiContext api, bool withRequesters)
+    private static Task List(HttpContext context, ApiContext api, bool isProven)
     {
         if (!TryRead(context.Request, "since", 0, out long since)) return Reply.Text(context, 400, "since must be the id of an event: a whole number from 0.");
         if (!TryRead(context.Request, "limit", long.MaxValue, out long limit)) return Reply.Text(context, 400, "limit must be a whole number from 0.");
         bool isAudit = context.Request.Query["audit"] == "1";
-        return Reply.Json(context, Build(api.View.State, since, limit, isAudit, withRequesters));
+        return Reply.Json(context, Build(api.View.State, since, limit, isAudit, isProven));
     }
 
     /// <summary>The newest <paramref name="limit"/> of the events after <paramref name="since"/>.</summary>
-    internal static EventsResponse Build(ClusterState state, long since, long limit, bool isAudit = false, bool withRequesters = true) => new(
+    internal static EventsResponse Build(ClusterState state, long since, long limit, bool isAudit = false, bool isProven = true) => new(
         [.. state.Events.Where(record => record.Id > since && (!isAudit || record.By is not null))
             .TakeLast((int)Math.Min(limit, int.MaxValue))
-            .Select(record => JsonSerializer.SerializeToElement(withRequesters ? record : record with { By = null }, StateJson.Told.EventRecord))],
+            .Select(record => JsonSerializer.SerializeToElement(isProven ? record : PublicRecords.Of(record), StateJson.Told.EventRecord))],
         state.EventCount);
 
     public static async Task Stream(HttpContext context, ApiContext api)
     {
-        bool withRequesters = await api.Access.IsProvenAsync(context);
+        bool isProven = await api.Access.IsProvenAsync(context);
         long last = api.View.State.EventCount;
         string? resume = context.Request.Headers["Last-Event-ID"];
         bool wellFormed = resume is null
@@ -62,7 +63,7 @@ internal static class EventsEndpoints
             {
                 long seen = last;
                 ClusterState? state = await api.Node.WaitForAsync(now => now.EventCount > seen, KeepAlive, ending.Token);
-                last = await Send(context.Response, state, last, withRequesters, ending.Token);
+                last = await Send(context.Response, state, last, isProven, ending.Token);
             }
         }
         catch (OperationCanceledException)
@@ -71,7 +72,7 @@ internal static class EventsEndpoints
         }
     }
 
-    private static async Task<long> Send(HttpResponse response, ClusterState? state, long last, bool withRequesters, CancellationToken cancellation)
+    private static async Task<long> Send(HttpResponse response, ClusterState? state, long last, bool isProven, CancellationToken cancellation)
     {
         var text = new StringBuilder();
         if (state is null) text.Append(": still here\n\n");
@@ -80,7 +81,7 @@ internal static class EventsEndpoints
             foreach (EventRecord record in state.Events)
             {
                 if (record.Id <= last) continue;
-                string json = JsonSerializer.Serialize(withRequesters ? record : record with { By = null }, StateJson.Told.EventRecord);
+                string json = JsonSerializer.Serialize(isProven ? record : PublicRecords.Of(record), StateJson.Told.EventRecord);
                 text.Append(CultureInfo.InvariantCulture, $"id: {record.Id}\ndata: {json}\n\n");
             }
             last = state.EventCount;

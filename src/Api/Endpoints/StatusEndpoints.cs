@@ -13,8 +13,8 @@ internal static class StatusEndpoints
     public static async Task Cluster(HttpContext context, ApiContext api)
     {
         StatusView view = await api.CurrentViewAsync();
-        bool withRequester = view.State.Operation?.By is not null && await api.Access.IsProvenAsync(context);
-        await Reply.Json(context, 200, withRequester ? ClusterDocument.ToBytes(ClusterDocument.Build(view.Snapshot, withRequester)) : view.Cluster);
+        bool isProven = view.State.Operation is not null && await api.Access.IsProvenAsync(context);
+        await Reply.Json(context, 200, isProven ? ClusterDocument.ToBytes(ClusterDocument.Build(view.Snapshot, isProven)) : view.Cluster);
     }
 
     public static Task History(HttpContext context, ApiContext api) => Reply.Json(context, 200, api.View.History);
@@ -22,7 +22,7 @@ internal static class StatusEndpoints
     public static async Task State(HttpContext context, ApiContext api)
     {
         StatusView view = await api.CurrentViewAsync();
-        await Reply.Json(context, StateDocument.Build(view.State, view.Snapshot.Site));
+        await Reply.Json(context, StateDocument.Build(view.State, view.Snapshot.Site, await api.Access.IsProvenAsync(context)));
     }
 
     public static Task Metrics(HttpContext context, ApiContext api)

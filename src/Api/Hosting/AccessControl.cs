@@ -4,8 +4,11 @@ using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Http;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft.Security;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Hosting;
 
@@ -22,6 +25,10 @@ internal sealed class AccessControl
     private const string TokensAreGone =
         "node tokens are no longer accepted, because requests about the Raft group must be signed. "
             + "Upgrade the agent or command line that sent this request";
+    private const string NoAccessRule =
+        "this node has no restapi.authentication, restapi.verify_client or restapi.allowlist, so it accepts this request only "
+            + "from root or the agent's user on its own machine, or with the signature of raft.password or raft.tls. "
+            + "Run patroni-raft with a member's configuration file (-c FILE), or add one of the three settings on all nodes";
     private const string NodeRealm = $"{NodeKey.SignatureHeader} realm=\"Patroni.Raft node\"";
 
     private readonly ApiContext api;
@@ -46,13 +53,29 @@ internal sealed class AccessControl
     /// <exception cref="ApiStartException">A network of the allowlist cannot be read; the old rules stay.</exception>
     public void Use(ApiOptions options) => rules = Rules.Of(options);
 
-    /// <summary>Whether a request that only reads proves as much as one that changes something must: it may know who changed what.</summary>
+    /// <summary>
+    /// Whether the client of a read may also write, and so may see requesters and values without masks. A holder of the
+    /// Raft port's secret can read both in the Raft log. Otherwise the response gets a nonce, with which a client can sign.
+    /// </summary>
     public async Task<bool> IsProvenAsync(HttpContext context)
     {
         Rules now = rules;
-        return !(now.WantsCertificate && context.Connection.ClientCertificate is null) && RefuseCredentials(context, now) is null
-            && await now.Allowlist.AllowsAsync(context.Connection.RemoteIpAddress, api.View.State);
+        bool isProven = SignedRequests.IsSigned(context) || (now.IsEmpty ? IsFromLocalWriter(context)
+            : !(now.WantsCertificate && context.Connection.ClientCertificate is null) && RefuseCredentials(context, now) is null
+                && await now.Allowlist.AllowsAsync(context.Connection.RemoteIpAddress, api.View.State));
+        if (!isProven) signatures.Invite(context);
+        return isProven;
     }
+
+    /// <summary>Lets anonymous clients through, but refuses wrong credentials, whose sender would take masks for values.</summary>
+    public RequestDelegate ForReaders(RequestDelegate next) => context =>
+    {
+        if (SignedRequests.IsSigned(context)) return next(context);
+        if (SignedRequests.ClaimsToBe(context)) return Unauthorized(context, "not authenticated", NodeRealm);
+        return context.Request.Headers.Authorization.Count > 0 && RefuseCredentials(context, rules) is { } refusal
+            ? Unauthorized(context, refusal, Realm)
+            : next(context);
+    };
 
     /// <summary>Records the requests of a handler that only entitled people reach.</summary>
     public RequestDelegate Recorded(RequestDelegate handler) => RequestRecord.Around(api, UserOf, handler);
@@ -60,14 +83,16 @@ internal sealed class AccessControl
     /// <summary>By what a request was let through.</summary>
     private string UserOf(HttpContext context) =>
         rules.WantsCertificate && context.Connection.ClientCertificate is { } certificate ? certificate.Subject
-        : IsFromNode(context) ? "raft.password"
+        : SignedRequests.IsSigned(context) ? api.Options.HasClusterSecret ? "raft.password" : "raft.tls"
         : rules.UserOf(context.Request.Headers.Authorization) ?? "";
 
     /// <summary>Lets only entitled operators through.</summary>
     public RequestDelegate ForOperators(RequestDelegate next) => async context =>
     {
         Rules now = rules;
-        if (!await now.Allowlist.AllowsAsync(context.Connection.RemoteIpAddress, api.View.State)) await Reply.Text(context, 403, "Access is denied");
+        if (now.IsEmpty && !SignedRequests.IsSigned(context) && !IsFromLocalWriter(context))
+            await Unauthorized(context, NoAccessRule, NodeRealm, ReplyCodes.NoAccessRule);
+        else if (!await now.Allowlist.AllowsAsync(context.Connection.RemoteIpAddress, api.View.State)) await Reply.Text(context, 403, "Access is denied");
         else if (now.WantsCertificate && context.Connection.ClientCertificate is null) await Reply.Text(context, 403, "client certificate required");
         else if (RefuseCredentials(context, now) is { } refusal) await Unauthorized(context, refusal, Realm);
         else await next(context);
@@ -91,7 +116,7 @@ internal sealed class AccessControl
         RequestDelegate operators = ForOperators(next);
         return context =>
         {
-            if (IsFromNode(context)) return next(context);
+            if (IsFromNode(context) || IsUnableToSign(context)) return next(context);
             bool proven = rules.WantsLogin || (rules.WantsCertificate && context.Connection.ClientCertificate is not null);
             return proven || !api.Options.HasClusterSecret ? operators(context) : Unauthorized(context, RefuseNode(context) ?? "not authenticated", NodeRealm);
         };
@@ -99,7 +124,7 @@ internal sealed class AccessControl
 
     /// <summary>
     /// Lets holders of the cluster's secret see and change the Raft group, and operators who prove themselves with a certificate or the configured user.
-    /// An API that asks its operators for neither is open to whoever reaches it, and a group of voters must not be: then only the secret counts or,
+    /// If the API asks its operators for neither, only the secret counts or,
     /// where there is none and the configuration says so (<c>restapi.trust_loopback</c>), only this machine.
     /// </summary>
     public RequestDelegate ForRaft(RequestDelegate next)
@@ -126,6 +151,19 @@ internal sealed class AccessControl
         return context => IsFromNode(context) || IsOpen ? nodes(context) : operators(context);
     }
 
+    /// <summary>
+    /// Whether a primary may have no way to sign its failsafe request, whose refusal would stop it. An agent of an earlier
+    /// feature level cannot sign with <c>raft.tls</c>. An unprotected Raft port has no secret, and all members are local.
+    /// </summary>
+    private bool IsUnableToSign(HttpContext context) => rules.IsEmpty && !api.Options.HasClusterSecret
+        && (api.Node.RequestKey is null ? LocalUserOf(context) is not null : api.View.State.FeatureLevel < FeatureLevels.ProfileLevel);
+
+    private bool IsFromLocalWriter(HttpContext context) => LocalUserOf(context) is { } user && api.Options.LocalWriters.Contains(user);
+
+    private static uint? LocalUserOf(HttpContext context) => context.Connection is { RemoteIpAddress: { } client, LocalIpAddress: { } server } ends
+        ? LocalClient.UserOf(new(client, ends.RemotePort), new(server, ends.LocalPort))
+        : null;
+
     private static bool TakesSignatures(PathString path) => path.StartsWithSegments("/raft") || path.StartsWithSegments("/failsafe");
 
     private static bool IsPrivate(HttpContext context) =>
@@ -136,12 +174,12 @@ internal sealed class AccessControl
     private static string Wrong(HttpContext context) =>
         context.Request.Headers.Authorization.ToString().StartsWith("Bearer ", StringComparison.OrdinalIgnoreCase) ? TokensAreGone : "not authenticated";
 
-    private Task Unauthorized(HttpContext context, string refusal, string scheme)
+    private Task Unauthorized(HttpContext context, string refusal, string scheme, string? code = null)
     {
-        if (TakesSignatures(context.Request.Path)) signatures.Invite(context);
+        if (scheme == NodeRealm || TakesSignatures(context.Request.Path)) signatures.Invite(context);
         // The script of a page asks for itself; told the scheme, the browser would ask in a window of its own, and remember the answer.
         if (context.Request.Headers["Sec-Fetch-Dest"] != "empty") context.Response.Headers.WWWAuthenticate = scheme;
-        return Reply.Text(context, 401, refusal);
+        return Reply.Text(context, 401, refusal, code);
     }
 
     private static string? RefuseCredentials(HttpContext context, Rules rules)
@@ -175,6 +213,8 @@ internal sealed class AccessControl
     private sealed record Rules(Allowlist Allowlist, (string User, byte[] Digest)[] Logins, bool WantsCertificate, bool TrustsLoopback)
     {
         public bool WantsLogin => Logins.Length > 0;
+
+        public bool IsEmpty => !WantsLogin && !WantsCertificate && Allowlist.IsEmpty;
 
         public static Rules Of(ApiOptions options) => new(
             new(options.Allowlist, options.AllowlistIncludeMembers),

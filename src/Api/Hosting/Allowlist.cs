@@ -34,10 +34,13 @@ internal sealed class Allowlist
         this.names = names.ToImmutable();
     }
 
+    /// <summary>Whether neither setting is given.</summary>
+    public bool IsEmpty => networks.IsEmpty && names.IsEmpty && !includeMembers;
+
     /// <summary>Whether a client may send unsafe requests.</summary>
     public async ValueTask<bool> AllowsAsync(IPAddress? client, ClusterState state)
     {
-        if (networks.IsEmpty && names.IsEmpty && !includeMembers) return true;
+        if (IsEmpty) return true;
         if (client is null) return false;
         client = Plain(client);
         foreach (IPNetwork network in networks)

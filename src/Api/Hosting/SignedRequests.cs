@@ -6,7 +6,7 @@ using Patroni.Raft.Raft.Security;
 namespace Patroni.Raft.Api.Hosting;
 
 /// <summary>
-/// Finds out whether a request was signed with the cluster's secret (<see cref="NodeKey"/>), before anybody asks who sent it. A signature counts once, for
+/// Finds out whether a request was signed with the cluster's secret (<see cref="RequestKey"/>), before anybody asks who sent it. A signature counts once, for
 /// <see cref="NonceBook.Lifetime"/> after its nonce was given, and for this very request: whoever reads it on the way can do nothing with it.
 /// </summary>
 internal sealed class SignedRequests(ApiContext api, TimeProvider clock)
@@ -15,7 +15,7 @@ internal sealed class SignedRequests(ApiContext api, TimeProvider clock)
 
     /// <summary>Notes what the signature is worth, and goes on.</summary>
     public Func<RequestDelegate, RequestDelegate> Middleware => next => context =>
-        context.Request.Headers.ContainsKey(NodeKey.SignatureHeader) && api.Node.NodeKey is { } key ? CheckAsync(context, key, next) : next(context);
+        context.Request.Headers.ContainsKey(NodeKey.SignatureHeader) && api.Node.RequestKey is { } key ? CheckAsync(context, key, next) : next(context);
 
     /// <summary>Whether the request was proved to come from a holder of the secret.</summary>
     public static bool IsSigned(HttpContext context) => context.Features.Get<Proof>() is not null;
@@ -26,14 +26,14 @@ internal sealed class SignedRequests(ApiContext api, TimeProvider clock)
     /// <summary>Gives the asker what to sign the next request with.</summary>
     public void Invite(HttpContext context)
     {
-        if (api.Node.NodeKey is not null) context.Response.Headers[NodeKey.NonceHeader] = nonces.Issue();
+        if (api.Node.RequestKey is not null) context.Response.Headers[NodeKey.NonceHeader] = nonces.Issue();
     }
 
-    private async Task CheckAsync(HttpContext context, NodeKey key, RequestDelegate next)
+    private async Task CheckAsync(HttpContext context, RequestKey key, RequestDelegate next)
     {
         string? signature = context.Request.Headers[NodeKey.SignatureHeader];
         // Strangers are turned away before their body is read.
-        if (NodeKey.Split(signature) is var (nonce, _) && nonces.IsFresh(nonce))
+        if (RequestKey.NonceOf(signature) is { } nonce && nonces.IsFresh(nonce))
         {
             if (await RequestBody.ReadAsync(context, RequestBody.Limit) is not { } body)
             {

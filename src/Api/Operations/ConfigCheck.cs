@@ -22,6 +22,9 @@ internal static class ConfigCheck
         if (after is not null && (excess ?? SettingLimits.Check(after, held)) is { } tooLarge)
             return (after, tooLarge.Message);
 
+        if (SettingJson.ParseObject(json, []) is { } written && SettingMask.WhyRefused(written) is { } masked)
+            return (after, Brief($"{masked}. Nothing was changed."));
+
         if (after is not null
             && (UnsupportedSettings.Refusal(after, before.Config.Json, command is PatchConfig ? json : null)
                 ?? FastFailoverRemoval.Refusal(after, before.Settings)

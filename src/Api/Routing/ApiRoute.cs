@@ -11,7 +11,7 @@ namespace Patroni.Raft.Api.Routing;
 internal enum RouteAccess
 {
     Open,
-    /// <summary>Open, but the handler shows more to an operator.</summary>
+    /// <summary>Open, but the handler shows more to an operator. Wrong credentials are refused.</summary>
     OpenOrOperator,
     /// <summary>Operators. A request other than GET is recorded in the event log.</summary>
     Operator,
@@ -68,7 +68,8 @@ internal sealed record ApiRoute(ImmutableArray<string> Methods, string Path, Rou
         RequestDelegate run = context => Handler(context, api);
         switch (Access)
         {
-            case RouteAccess.Open or RouteAccess.OpenOrOperator: routes.MapMethods(Path, Methods, run); break;
+            case RouteAccess.Open: routes.MapMethods(Path, Methods, run); break;
+            case RouteAccess.OpenOrOperator: routes.MapMethods(Path, Methods, api.Access.ForReaders(run)); break;
             case RouteAccess.Operator when Methods is ["GET"]: routes.MapConfidential(api.Access, Path, run); break;
             case RouteAccess.Operator: routes.MapUnsafe(api.Access, Methods.Single(), Path, run); break;
             case RouteAccess.Promise: routes.MapPromise(api.Access, Methods.Single(), Path, run); break;

@@ -61,7 +61,7 @@ internal static class RouteTable
         Route("GET", "/history", Open, StatusEndpoints.History)
             .About("Timeline history.", "Each entry is [timeline, LSN, reason, time, new leader].")
             .Returns<IReadOnlyList<HistoryRow>>("Rows of timeline, LSN, reason, time, new leader."),
-        Route("GET", "/state", Open, StatusEndpoints.State)
+        Route("GET", "/state", OpenOrOperator, StatusEndpoints.State)
             .About("The cluster state.",
                 "Uses the names of Patroni's DCS keys, and adds sync_set, lifecycle, generation, feature_level, revision, peers and standby_cluster.")
             .Returns<StateResponse>("The state."),
@@ -124,8 +124,8 @@ internal static class RouteTable
 
     private static ApiRoute[] Config() =>
     [
-        Route("GET", "/config", Open, ConfigEndpoints.Get)
-            .About("The dynamic configuration, without defaults.")
+        Route("GET", "/config", OpenOrOperator, ConfigEndpoints.Get)
+            .About("The dynamic configuration, without defaults.", "A client without write access gets `<masked>` in place of free text.")
             .Returns<SettingMap>("The configuration; ETag is its version.").Returns(502, "The cluster is not initialized."),
         ConfigChange("PATCH", "/config", ConfigEndpoints.Patch).About("Merge changes into the dynamic configuration. A null value removes a key."),
         ConfigChange("PUT", "/config", ConfigEndpoints.Replace).About("Replace the dynamic configuration."),
@@ -182,7 +182,7 @@ internal static class RouteTable
 
     private static ApiRoute[] ClusterOperations() =>
     [
-        Route("GET", "/operations", Open, ClusterOperationEndpoints.List)
+        Route("GET", "/operations", OpenOrOperator, ClusterOperationEndpoints.List)
             .About("The running operation and the recent ones, oldest first.")
             .Returns<OperationsResponse>("The operations."),
         Route("POST", "/operations", Operator, ClusterOperationEndpoints.Start)
@@ -192,7 +192,7 @@ internal static class RouteTable
             .Returns(new RouteResponse(202, "The plan, and the operation that started.", "application/json", typeof(OperationPlanResponse)))
             .Returns(409, "The operation cannot start now. The body gives the cause.").Returns(Invalid, NoQuorum),
         CancelOperation("/operations").About("Cancel the running operation."),
-        Route("GET", "/operations/{id}", Open, ClusterOperationEndpoints.Show)
+        Route("GET", "/operations/{id}", OpenOrOperator, ClusterOperationEndpoints.Show)
             .About("One operation.")
             .Takes(OperationId)
             .Returns<OperationInfo>("The operation.").Returns(NoSuchOperation, NoQuorum),
@@ -227,8 +227,8 @@ internal static class RouteTable
             .About("The event log, oldest first.")
             .Takes(Number("since", "Only events after this id."), Number("limit", "Return at most this many of the newest events."))
             .Takes(new RouteParameter("query", "audit", "With 1, return only operator requests. Needs the same credentials as a change."))
-            .Returns<EventsResponse>("The events.").Returns(InvalidParameter),
-        Route("GET", "/events/stream", Open, EventsEndpoints.Stream)
+            .Returns<EventsResponse>("The events.").Returns(InvalidParameter).Returns(403, "audit=1 is not allowed for this client."),
+        Route("GET", "/events/stream", OpenOrOperator, EventsEndpoints.Stream)
             .About("Follow the event log as server-sent events.")
             .Takes(Number("since", "Start after this event id."), new("header", "Last-Event-ID", "Start after this event id.", IsNumber: true))
             .Returns(new(200, "A continuous stream of events.", "text/event-stream"), InvalidParameter),
@@ -249,7 +249,7 @@ internal static class RouteTable
         Route("GET", "/ui/", Open, ConsoleEndpoints.Open)
             .About("The web console.")
             .Returns(new RouteResponse(200, "The page.", "text/html")),
-        Route("GET", "/ui/events", Open, ConsoleEndpoints.Events)
+        Route("GET", "/ui/events", OpenOrOperator, ConsoleEndpoints.Events)
             .About("The latest 100 events as sentences, for the console.")
             .Returns<ConsoleEventsResponse>("The id, unix_ms, rule and sentence of each event, newest first."),
         Route("GET", "/ui/trend", Open, ConsoleEndpoints.Trend)

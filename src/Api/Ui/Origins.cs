@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Agent;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.State;
@@ -62,7 +63,7 @@ internal sealed class Origins(ApiContext api, AccessControl access)
             IHeaderDictionary headers = context.Response.Headers;
             headers.AccessControlAllowOrigin = origin;
             headers.Vary = "Origin";
-            headers.AccessControlExposeHeaders = "ETag, Raft-Note";
+            headers.AccessControlExposeHeaders = $"ETag, Raft-Note, {ReplyCodes.Header}";
             if (!HttpMethods.IsOptions(request.Method) || request.Headers.AccessControlRequestMethod.Count == 0) return next(context);
             headers.AccessControlAllowMethods = "GET, POST, PUT, PATCH, DELETE";
             headers.AccessControlAllowHeaders = $"authorization, content-type, if-match, {RequestRecord.ReasonHeader}, "

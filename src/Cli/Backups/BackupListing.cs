@@ -19,7 +19,7 @@ internal static class BackupListing
         BackupsResponse backups = await client.ListAsync(cancellation);
         string? unread = null;
         // Only the primary reads the repository. If it cannot do so now, it still has its last reading.
-        if (backups.Enabled && (await cluster.ConfigAsync(cancellation)).Find("backup.repository") is not null
+        if (backups.Enabled && (await cluster.VisibleConfigAsync(cancellation)).Find("backup.repository") is not null
             && (await cluster.ReadAsync(cancellation)).Leader is { } leader && ClusterView.Api(leader) is { } primary)
         {
             unread = (await client.StepAsync(primary, new("list"), RefreshLimit, cancellation)).Problem;

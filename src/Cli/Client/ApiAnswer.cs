@@ -16,6 +16,9 @@ public sealed record ApiAnswer(int Status, string Body, string? ETag = null)
     /// <summary>One of <see cref="ReplyCodes"/>; <c>null</c> when the status says everything.</summary>
     public string? Code { get; init; }
 
+    /// <summary>The node has changed nothing, and would accept the request or show more with a signature.</summary>
+    public bool InvitesSignature { get; init; }
+
     /// <summary>2xx.</summary>
     public bool IsSuccess => Status is >= 200 and < 300;
 

@@ -27,17 +27,25 @@ public sealed class ApiClient : IDisposable
     // A switchover or restart answers when it is done. The node must show after this time that it still responds.
     private static readonly TimeSpan ChangeTimeout = TimeSpan.FromMinutes(1);
 
+    private static readonly HttpRequestOptionsKey<RequestKey?> SigningKey = new("key");
+
     private readonly HttpClient http;
     private readonly CtlSettings ctl;
     private readonly AuthenticationHeaderValue? credentials;
     private readonly List<Uri> nodes;
     private readonly string origin;
 
+    // A stream cannot fall back to an unsigned request, so it is signed only with a key that a node has accepted.
+    private volatile RequestKey? acceptedKey;
+
     /// <summary>The cluster that every request names. If it is not given, it is the cluster that answers first.</summary>
     public string? Scope { get; set; }
 
-    /// <summary>Signs requests below <c>/raft/</c> with the cluster's secret; without it the credentials are sent.</summary>
-    public Lazy<NodeKey?>? NodeKey { get; init; }
+    /// <summary>
+    /// Signs a request if the node asks for a signature. A key of <c>raft.password</c> signs every request below
+    /// <c>/raft/</c>, in place of the credentials.
+    /// </summary>
+    public Lazy<RequestKey?>? Key { get; init; }
 
     /// <summary>Why the file of a password is unusable. Added to the text of a response with status 401.</summary>
     public string? PasswordProblem { get; init; }
@@ -62,7 +70,7 @@ public sealed class ApiClient : IDisposable
         this.origin = origin;
         credentials = ctl.Authentication is { } c ? new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{c.Username}:{c.Password}"))) : null;
         var signing = new NodeSigning(
-            request => KeyFor(request.RequestUri!.AbsolutePath), NodeConnections.Handler(ctl, insecure));
+            static request => request.Options.TryGetValue(SigningKey, out var key) ? key : null, NodeConnections.Handler(ctl, insecure));
         http = new HttpClient(new SchemeSelector(ctl, signing)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
@@ -227,6 +235,7 @@ public sealed class ApiClient : IDisposable
         request.Headers.Accept.ParseAdd("text/event-stream");
         AddresseeAt(node).AddTo(request.Headers);
         request.Headers.Authorization = credentials;
+        request.Options.Set(SigningKey, acceptedKey);
         try
         {
             var answer = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
@@ -322,12 +331,27 @@ public sealed class ApiClient : IDisposable
         string? ifMatch = null)
     {
         // The derivation of the key takes seconds on a busy machine, and must not count against the node.
-        var isSigned = KeyFor(path) is not null;
+        if (path.StartsWith("/raft/", StringComparison.Ordinal) && Key?.Value is NodeKey groupKey)
+            return await ExchangeAsync(node, method, path, body, timeout, ifMatch, null, groupKey, cancellation);
+
+        var unsigned = await ExchangeAsync(node, method, path, body, timeout, ifMatch, credentials, null, cancellation);
+        if (!unsigned.InvitesSignature || Key?.Value is not { } key) return unsigned;
+        var signed = await ExchangeAsync(node, method, path, body, timeout, ifMatch, credentials, key, cancellation);
+        // A wrong Raft password must not prevent the diagnosis, for which an anonymous read is enough.
+        if (signed.Status == 401) return unsigned.IsSuccess ? unsigned : signed;
+        acceptedKey = key;
+        return signed;
+    }
+
+    private async Task<ApiAnswer> ExchangeAsync(Uri node, HttpMethod method, string path, SettingValue? body, TimeSpan timeout,
+        string? ifMatch, AuthenticationHeaderValue? login, RequestKey? key, CancellationToken cancellation)
+    {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
         using var request = new HttpRequestMessage(method, new Uri(node, path));
         request.Content = body is null ? null : new StringContent(SettingJson.Write(body), Encoding.UTF8, "application/json");
-        request.Headers.Authorization = isSigned ? null : credentials;
+        request.Headers.Authorization = login;
+        request.Options.Set(SigningKey, key);
         AddresseeAt(node).AddTo(request.Headers);
         if (method != HttpMethod.Get && method != HttpMethod.Head)
         {
@@ -354,6 +378,8 @@ public sealed class ApiClient : IDisposable
             {
                 Notes = answer.Headers.TryGetValues("Raft-Note", out var notes) ? [.. notes] : [],
                 Code = LegacyReplyCodes.Of(answer, text),
+                InvitesSignature = answer.Headers.Contains(NodeKey.NonceHeader)
+                    && (method == HttpMethod.Get || (int)answer.StatusCode == 401),
                 Method = method,
                 Url = request.RequestUri,
             };
@@ -372,8 +398,6 @@ public sealed class ApiClient : IDisposable
     // A node that dies between taking a connection and its first byte: SocketsHttpHandler asks for the peer's address then, and lets the socket's own error
     // through.
     private static HttpRequestException ResetAtOnce(SocketException e) => new(HttpRequestError.ConnectionError, e.Message, e);
-
-    private NodeKey? KeyFor(string path) => path.StartsWith("/raft/", StringComparison.Ordinal) ? NodeKey?.Value : null;
 
     private static HttpRequestException Refused(HttpResponseMessage answer, string path)
     {

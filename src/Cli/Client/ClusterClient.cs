@@ -23,7 +23,7 @@ public sealed class ClusterClient : IDisposable
     {
         Api = new ApiClient(found.Urls, found.Ctl, insecure, found.Origin)
         {
-            NodeKey = Key(found),
+            Key = new(() => KeyOf(found)),
             PasswordProblem = found.PasswordProblem,
             // With -d, a configuration may only lend its credentials.
             Scope = found.Origin.Length > 0 ? found.Scope : null,
@@ -80,15 +80,27 @@ public sealed class ClusterClient : IDisposable
             ? await Api.AskAsync(node, "/patroni", cancellation)
             : new(null, $"{member.Name} has no REST API address. Set restapi.connect_address on that member.");
 
-    /// <summary>The dynamic configuration.</summary>
-    /// <exception cref="CliException">There is none yet.</exception>
-    public async Task<SettingMap> ConfigAsync(CancellationToken cancellation) => (await VersionedConfigAsync(cancellation)).Document;
+    /// <summary>The dynamic configuration, for a caller that needs every value.</summary>
+    /// <exception cref="CliException">There is none yet, or the node has masked a value.</exception>
+    public async Task<SettingMap> ConfigAsync(CancellationToken cancellation) => RequireUnmasked(await VisibleConfigAsync(cancellation));
 
-    /// <summary>The dynamic configuration and its version.</summary>
+    /// <summary>The dynamic configuration, which has masks if this client may not write.</summary>
+    /// <exception cref="CliException">There is none yet.</exception>
+    public async Task<SettingMap> VisibleConfigAsync(CancellationToken cancellation) => (await VersionedConfigAsync(cancellation)).Document;
+
+    /// <summary>Returns the document if it has no mask.</summary>
+    /// <exception cref="CliException">The document has a mask.</exception>
+    public static SettingMap RequireUnmasked(SettingMap document) => SettingMask.PathsIn(document).ToList() is [var first, ..] paths
+        ? throw new CliException($"The node has masked {first}{(paths.Count > 1 ? $" and {paths.Count - 1} more" : "")}, "
+            + "because this client may not change the cluster. Run the command with sudo on a member, or give credentials with -c FILE.")
+        : document;
+
+    /// <summary>The dynamic configuration and its version. The document has masks if this client may not write.</summary>
     /// <exception cref="CliException">There is none yet.</exception>
     public async Task<(SettingMap Document, string? Version)> VersionedConfigAsync(CancellationToken cancellation)
     {
         var answer = await Api.GetAsync("/config", cancellation);
+        if (answer.Status == 401) throw answer.Unexpected();
         return answer.IsSuccess && answer.Json is SettingMap document
             ? (document, answer.ETag)
             : throw new CliException(
@@ -97,7 +109,7 @@ public sealed class ClusterClient : IDisposable
 
     /// <summary>The interval of the nodes' loops.</summary>
     public async Task<long> LoopWaitMsAsync(CancellationToken cancellation) =>
-        DynamicConfiguration.ReadAccepted(SettingJson.Write(await ConfigAsync(cancellation))).LoopWaitMs;
+        DynamicConfiguration.ReadAccepted(SettingJson.Write(await VisibleConfigAsync(cancellation))).LoopWaitMs;
 
     /// <summary>Refuses a cluster name on the command line that is not this cluster's.</summary>
     /// <exception cref="CliException">The names differ.</exception>
@@ -150,9 +162,24 @@ public sealed class ClusterClient : IDisposable
         return view;
     }
 
-    // Derived when the first request below /raft/ is sent: it takes a noticeable part of a second.
-    private static Lazy<NodeKey?> Key(FoundCluster found) => new(() => found is { RaftPassword: { Length: > 0 } password, Scope: { } scope }
-        ? NodeKey.Of(RaftSecurity.Password(password, scope)) : null);
+    // Derived when the first request is signed: it takes a noticeable part of a second.
+    private static RequestKey? KeyOf(FoundCluster found)
+    {
+        try
+        {
+            return found switch
+            {
+                { RaftPassword: { Length: > 0 } password, Scope: { } scope } => RequestKey.For(RaftSecurity.Password(password, scope)),
+                { RaftTls: { } tls } => RequestKey.For(RaftSecurity.Certificates(tls.CertFile, tls.KeyFile, tls.CaFile)),
+                _ => null,
+            };
+        }
+        catch (RaftStartException)
+        {
+            // A user who cannot read the private key is an anonymous client.
+            return null;
+        }
+    }
 
     // A node that knows no leader of the group tells the past. One that says nothing about it is another product, and is believed.
     private static bool IsCutOff(StatusResponse? status) => status?.Raft?.Leader is { Value: null };

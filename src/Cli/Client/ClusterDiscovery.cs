@@ -20,6 +20,9 @@ public sealed record FoundCluster(string? Scope, ImmutableArray<Uri> Urls, CtlSe
     /// <summary>The cluster's secret (<c>raft.password</c>), which entitles to see and change the Raft group; <c>null</c> when it is not known.</summary>
     public string? RaftPassword { get; init; }
 
+    /// <summary>The files of <c>raft.tls</c>, whose key can sign requests; <c>null</c> when they are not known.</summary>
+    public RaftTlsFiles? RaftTls { get; init; }
+
     /// <summary>Why the file of a password is unusable; <c>null</c> if there is no such file.</summary>
     public string? PasswordProblem { get; init; }
 }
@@ -157,6 +160,7 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
             : new(configuration.Scope, configuration.Urls, configuration.Ctl, path ?? "the environment")
             {
                 RaftPassword = configuration.RaftPassword,
+                RaftTls = configuration.RaftTls,
                 PasswordProblem = configuration.PasswordProblem,
             };
     }

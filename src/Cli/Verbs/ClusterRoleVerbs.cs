@@ -64,7 +64,7 @@ internal static class ClusterRoleVerbs
         var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, name, cancellation);
         using var opened = cluster;
         var leader = view.Leader ?? throw new CliException($"Cluster has no leader, {wish.Verb}ion is not possible");
-        var config = await cluster.ConfigAsync(cancellation);
+        var config = await cluster.VisibleConfigAsync(cancellation);
         var isStandby = config["standby_cluster"] is SettingMap;
         if (isStandby == wish.IsDemotion && (await cluster.StatusAsync(leader, cancellation))?.Role == wish.TargetRole)
         {

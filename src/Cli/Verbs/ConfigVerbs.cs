@@ -33,12 +33,15 @@ internal static class ConfigVerbs
         {
             var (cluster, _) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
-            var document = await cluster.ConfigAsync(stop);
+            var document = await cluster.VisibleConfigAsync(stop);
             if (!parsed.GetValue(effective))
             {
                 terminal.Output.Write(YamlText.Block(document) + "\n");
-                return 0;
             }
+
+            // A script must not take the output for a complete copy.
+            ClusterClient.RequireUnmasked(document);
+            if (!parsed.GetValue(effective)) return 0;
 
             var local = ConfigurationLoader.Load(client.Node(parsed, parsed.GetValue(node)));
             if (local.Configuration is not { } configuration)

@@ -51,6 +51,7 @@ internal static class EditConfigVerb
             }
 
             var (before, version) = await cluster.VersionedConfigAsync(stop);
+            ClusterClient.RequireUnmasked(before);
             var former = parsed.GetValue(revert) is { } wanted ? await FormerAsync(cluster, wanted, before, stop) : null;
             var changes = new ConfigChanges(parsed.GetValue(replace), parsed.GetValue(apply),
                 [.. parsed.GetValue(set) ?? [], .. (parsed.GetValue(pg) ?? []).Select(p => "postgresql.parameters." + p.TrimStart())]);
@@ -103,8 +104,20 @@ internal static class EditConfigVerb
             cluster.Api.ChangeReason = $"back to version {version}";
         }
 
-        return OfNow.Aggregate(found.Config, (config, key) => present[key] is { } now ? config.With(key, now) : config.Without(key));
+        return OfNow.Aggregate(WithPresentPasswords(found.Config, present),
+            (config, key) => present[key] is { } now ? config.With(key, now) : config.Without(key));
     }
+
+    /// <summary>The history has asterisks in place of each password, and they must not become the password.</summary>
+    private static SettingMap WithPresentPasswords(SettingMap former, SettingMap present) =>
+        former.Entries.Aggregate(former, (config, entry) => entry switch
+        {
+            { Key: "password" or "sslpassword", Value: SettingScalar } =>
+                present[entry.Key] is { } now ? config.With(entry.Key, now) : config.Without(entry.Key),
+            { Value: SettingMap below } =>
+                config.With(entry.Key, WithPresentPasswords(below, present[entry.Key] as SettingMap ?? SettingMap.Empty)),
+            _ => config,
+        });
 
     private static bool Show(SettingMap before, SettingMap after, bool quiet, Terminal terminal)
     {

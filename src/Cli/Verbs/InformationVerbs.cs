@@ -116,7 +116,7 @@ internal static class InformationVerbs
                 using SignedClient signed = client.OpenSigned(parsed);
                 ConnectionStrings strings = ConnectionStrings.Of(
                     await new TlsRollout(signed.Found, terminal).ReadAsync(stop), pooled: !parsed.GetValue(unpooled));
-                long ttlMs = DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(stop))).TtlMs;
+                long ttlMs = DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.VisibleConfigAsync(stop))).TtlMs;
                 terminal.Output.WriteLine(strings.For(chosen, ttlMs));
                 return 0;
             }

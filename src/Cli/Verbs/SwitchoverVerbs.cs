@@ -320,7 +320,7 @@ internal static class SwitchoverVerbs
         terminal.Output.WriteLine($"{char.ToUpperInvariant(wish.Action[0])}{wish.Action[1..]} {result}, details: {answer.Status}, {answer.Body}");
         if (wish.IsSwitchover && answer.Status == 412
             && view.Members.Any(m => m.Role == "replica" && (m.Name == candidate || (wish.Site is not null && m.Site == wish.Site)))
-            && DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(cancellation))).SynchronousMode != SynchronousMode.Off)
+            && DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.VisibleConfigAsync(cancellation))).SynchronousMode != SynchronousMode.Off)
             terminal.Error.WriteLine("To switch over to a replica that is not synchronous, add --make-synchronous.");
         return 1; // patronictl ends with 0 here; a script would take it for done.
     }

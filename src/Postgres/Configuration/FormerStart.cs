@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Linux;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -26,7 +27,8 @@ public sealed record StartObstacle(string Name, string? Value, string? File = nu
 
     /// <inheritdoc/>
     public override string ToString() => IsWholeFile ? Name
-        : (Value is null ? $"the default of {Name}" : $"{Name} = '{Value}'") + (File is null ? "" : $" in {Path.GetFileName(File)}");
+        : (Value is null ? $"the default of {Name}" : $"{Name} = '{SettingMask.OfParameter(Name, Value)}'")
+            + (File is null ? "" : $" in {Path.GetFileName(File)}");
 }
 
 /// <summary>

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Postgres.Configuration;
@@ -19,7 +20,7 @@ public static class HbaLockout
         if (settings.PgHba.IsEmpty || settings.Parameters.ContainsKey("hba_file")) return null;
         HbaRules rules = HbaRules.Parse(settings.PgHba, majorVersion);
         if (rules.TokenLine is { } line && LacksValidator(settings))
-            return $"postgresql.pg_hba would lock the agent out of PostgreSQL: the line '{PublicText.OfRule(line)}' is invalid while "
+            return $"postgresql.pg_hba would lock the agent out of PostgreSQL: the line '{SettingMask.OfRule(line)}' is invalid while "
                 + "oauth_validator_libraries is empty";
         if (rules.WhyRefused(LoginOf(settings)) is not { } reason) return null;
         string tls = rules.Problem is null && SpeaksTls(settings) == false ? " (hostssl lines never match while ssl is off)" : "";

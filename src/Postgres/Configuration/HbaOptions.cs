@@ -37,7 +37,8 @@ internal static class HbaOptions
         HashSet<string> given = new(StringComparer.Ordinal);
         foreach (string option in options)
         {
-            if (!option.Contains('=') && given.Overlaps(["ldapbindpasswd", "radiussecrets"]))
+            // The word can be the rest of the previous value, which is not public.
+            if (!option.Contains('=') && given.Count > 0)
                 return "each option must have the form name=value; put a value with spaces or commas in double quotes";
             if (option.Split('=', 2) is not [var name, var value]) return $"'{option}' must have the form name=value";
             given.Add(name);

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -54,7 +55,7 @@ public sealed class HbaRules
         foreach ((string whole, List<ImmutableArray<Token>> fields) in Split(text, majorVersion))
         {
             (Line? line, string? wrong) = Read(whole, fields, majorVersion);
-            if (line is null) return new([], $"PostgreSQL cannot read the line '{PublicText.OfRule(whole)}': {PublicText.OfRule(wrong!)}");
+            if (line is null) return new([], $"PostgreSQL cannot read the line '{SettingMask.OfRule(whole)}': {PublicText.OfRuleProblem(wrong!)}");
             lines.Add(line);
         }
         return new(lines.ToImmutable(), lines.Count == 0 ? "the list of rules is empty" : null);
@@ -94,7 +95,7 @@ public sealed class HbaRules
             Match match = line.Covers(login);
             if (match == Match.No) continue;
             if (line.Method != "reject") return null;
-            if (match == Match.Yes) return $"the line '{PublicText.OfRule(line.Text)}' rejects {login}";
+            if (match == Match.Yes) return $"the line '{SettingMask.OfRule(line.Text)}' rejects {login}";
         }
         return $"no line matches {login}";
     }

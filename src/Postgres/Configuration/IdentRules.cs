@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -17,7 +18,7 @@ internal static class IdentRules
                 : fields.Count < 3 ? "a line needs a map name, a system user and a database user"
                 : fields.Take(3).Any(static field => field.Length > 1) ? "a field contains more than one name"
                 : null;
-            if (wrong is not null) return $"PostgreSQL cannot read the line '{text}': {wrong}";
+            if (wrong is not null) return $"PostgreSQL cannot read the line '{SettingMask.OfRule(text)}': {wrong}";
         }
         return null;
     }

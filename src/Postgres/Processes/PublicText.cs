@@ -1,8 +1,9 @@
 using System.Text.RegularExpressions;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Postgres.Processes;
 
-/// <summary>Keeps the secrets of a node's local file out of failure messages, which the REST API shows without credentials.</summary>
+/// <summary>Keeps the secrets of the configuration out of failure messages, which the REST API shows without credentials.</summary>
 public static partial class PublicText
 {
     private const string Mask = "***";
@@ -11,8 +12,13 @@ public static partial class PublicText
     /// <summary>A command's first word. It can be a mistaken variable assignment, such as PGPASSWORD=VALUE.</summary>
     public static string OfProgram(string word) => word.Split('=', 2) is [var name, _] ? $"{name}={Mask}" : word;
 
-    /// <summary>The value of a PostgreSQL parameter.</summary>
-    public static string? OfParameter(string name, string? value) => SecretParameter().IsMatch(name) ? Mask : value;
+    /// <summary>A message about parameters, in which PostgreSQL or the agent may have quoted a value that is not public.</summary>
+    public static string OfParameters(string message, PostgresSettings settings) =>
+        message.Length == 0 ? message : settings.Parameters.Concat(settings.RecoveryConf)
+            .Where(static parameter => SettingMask.OfParameter(parameter.Key, parameter.Value) != parameter.Value)
+            .Aggregate(message, static (text, parameter) => text
+                .Replace($"\"{parameter.Value}\"", $"\"{SettingMask.Text}\"", StringComparison.Ordinal)
+                .Replace($"'{parameter.Value.Replace("'", "''", StringComparison.Ordinal)}'", $"'{SettingMask.Text}'", StringComparison.Ordinal));
 
     /// <summary>Describes the failure of a user's command. Usage messages and shell traces repeat the configured arguments.</summary>
     internal static string OfFailure(ToolResult result, string? command, IEnumerable<ToolOption> options)
@@ -29,11 +35,12 @@ public static partial class PublicText
         return (result with { Output = output }).Describe();
     }
 
-    /// <summary>Lines of PostgreSQL's log, which quotes a failed command in full.</summary>
-    internal static string OfServerLog(string lines) => QuotedCommand().Replace(lines, Mask);
+    /// <summary>Lines of PostgreSQL's log, which quotes a failed command and an invalid value in full.</summary>
+    internal static string OfServerLog(string lines) => QuotedValue().Replace(
+        QuotedCommand().Replace(lines, Mask), static value => SettingMask.OfParameter(value.Groups["name"].Value, value.Value)!);
 
-    /// <summary>A pg_hba rule up to its first secret. In an invalid rule, the end of the secret is unknown.</summary>
-    internal static string OfRule(string rule) => RuleSecret().Replace(rule, "$1" + Mask);
+    /// <summary>Why a pg_hba rule is invalid, up to the value of a quoted option. The end of that value is unknown.</summary>
+    internal static string OfRuleProblem(string problem) => QuotedOption().Replace(problem, "$1" + SettingMask.Text);
 
     [GeneratedRegex("""[\s'"=:@;,&?]+""")]
     private static partial Regex Separator();
@@ -44,9 +51,9 @@ public static partial class PublicText
     [GeneratedRegex("""(?<=command ").*(?=")|(?<=command was: ).*""")]
     private static partial Regex QuotedCommand();
 
-    [GeneratedRegex(@"((?:pass|secret)\w*\s*=).*", RegexOptions.IgnoreCase)]
-    private static partial Regex RuleSecret();
+    [GeneratedRegex("""(?<=invalid value for parameter "(?<name>[^"]+)": ").*(?=")""")]
+    private static partial Regex QuotedValue();
 
-    [GeneratedRegex("(command|conninfo|dsn|password|passphrase|secret|token|key)$", RegexOptions.IgnoreCase)]
-    private static partial Regex SecretParameter();
+    [GeneratedRegex("('[^' ]*=).*")]
+    private static partial Regex QuotedOption();
 }

@@ -31,7 +31,8 @@ public sealed class StartRehearsal
     public async Task<IEnumerable<RehearsalFailure>> RunAsync(PostgresSettings settings, ServerFacts? server, CancellationToken cancellation)
     {
         List<RehearsalFailure> found = [];
-        if (await WhyNoStartAsync(settings, server, cancellation) is { } obstacle) found.Add(new(ProblemCodes.StartFiles, obstacle));
+        if (await WhyNoStartAsync(settings, server, cancellation) is { } obstacle)
+            found.Add(new(ProblemCodes.StartFiles, PublicText.OfParameters(obstacle, settings)));
         IEnumerable<string> tablespaces = AttachedDirectories.Links(settings.DataDir).Where(static link => !link.IsWal).Select(static link => link.Target);
         if (InnerTablespaces.Describe(tablespaces, settings.DataDir) is { } inner) found.Add(new(ProblemCodes.InnerTablespace, inner));
         // The agent watches a managed certificate when it renews it.

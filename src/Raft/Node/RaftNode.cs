@@ -55,6 +55,7 @@ public sealed partial class RaftNode : IAsyncDisposable
         client = new PeerRequestClient(dialer);
         news = new CommitNews(options.ElectionTimeoutUpper, stopping.Token);
         NodeKey = NodeKey.Of(options.Security);
+        RequestKey = options.Security is RaftSecurity.CertificateFiles ? new CertificateKey(tls!) : NodeKey;
         Passwords = options.Security is RaftSecurity.SharedPassword shared
             ? new RaftPasswordManager(this, shared, tls!, with => new PeerDialer(SelfEndPoint, with, () => HandshakeIdentity, new(), Wanted.BeginsWithHttp))
             : null;
@@ -78,6 +79,9 @@ public sealed partial class RaftNode : IAsyncDisposable
 
     /// <summary>Signs node-to-node HTTP; null unless the group is protected by a password.</summary>
     public NodeKey? NodeKey { get; }
+
+    /// <summary>Signs requests with the password or the certificate of the Raft port; null if the port is not protected.</summary>
+    public RequestKey? RequestKey { get; }
 
     /// <summary>Changes the passwords of the running node; null unless the group is protected by a password.</summary>
     public RaftPasswordManager? Passwords { get; }

@@ -9,7 +9,7 @@ namespace Patroni.Raft.Raft.Security;
 /// </summary>
 /// <param name="keyOf">The key for a request; null sends it as it is.</param>
 /// <param name="inner">Sends.</param>
-public sealed class NodeSigning(Func<HttpRequestMessage, NodeKey?> keyOf, HttpMessageHandler inner) : DelegatingHandler(inner)
+public sealed class NodeSigning(Func<HttpRequestMessage, RequestKey?> keyOf, HttpMessageHandler inner) : DelegatingHandler(inner)
 {
     private readonly ConcurrentDictionary<string, string> nonces = new(StringComparer.OrdinalIgnoreCase);
 
@@ -37,7 +37,9 @@ public sealed class NodeSigning(Func<HttpRequestMessage, NodeKey?> keyOf, HttpMe
 
             var answer = await base.SendAsync(request, cancellation);
             var next = answer.Headers.TryGetValues(NodeKey.NonceHeader, out var given) ? given.FirstOrDefault() : null;
-            if (answer.StatusCode != HttpStatusCode.Unauthorized || next is null || attempt == retries)
+            // A nonce in the response to an unsigned read means that a signed read shows more.
+            var wantsSignature = answer.StatusCode == HttpStatusCode.Unauthorized || (nonce is null && request.Method == HttpMethod.Get);
+            if (!wantsSignature || next is null || attempt == retries)
             {
                 if (next is not null)
                 {

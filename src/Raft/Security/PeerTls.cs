@@ -43,6 +43,16 @@ internal sealed class PeerTls : IDisposable
     /// </summary>
     public int Pairings => files is null ? 2 * all.Length : 1;
 
+    /// <summary>This node's certificate with its private key, followed by the intermediate certificates.</summary>
+    public X509Certificate2[] OwnChain
+    {
+        get
+        {
+            var shown = all[0].Shown;
+            return [shown.TargetCertificate, .. shown.IntermediateCertificates];
+        }
+    }
+
     /// <exception cref="RaftStartException">Files that cannot be read, or do not belong together.</exception>
     public static PeerTls? Create(RaftSecurity security) => security switch
     {
@@ -79,6 +89,14 @@ internal sealed class PeerTls : IDisposable
 
     /// <summary>Uses other passwords for connections that are made from now on.</summary>
     public void Use(RaftSecurity.SharedPassword passwords) => all = FromPasswords(passwords);
+
+    /// <summary>Whether a handshake would accept the first certificate. The others are intermediate certificates.</summary>
+    public bool Trusts(IReadOnlyList<X509Certificate2> shown)
+    {
+        using var received = new X509Chain();
+        received.ChainPolicy.ExtraStore.AddRange(shown.ToArray());
+        return all[0].Validate(this, shown[0], received, SslPolicyErrors.None);
+    }
 
     public Task<SslStream> AuthenticateServerAsync(Stream inner, CancellationToken cancellation)
         => AuthenticateAsync(new SslStream(inner), stream => stream.AuthenticateAsServerAsync(

@@ -53,6 +53,8 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
     public override JsonObject Section(IEnumerable<string>? join = null)
     {
         JsonObject section = base.Section(join);
+        // The tests send their requests from outside the node's network namespace.
+        section["restapi"]!["allowlist"] = new JsonArray("0.0.0.0/0");
         if (section["postgresql"] is not { } postgresql) return section;
         postgresql["listen"] = $"*:{PostgresPort}";
         postgresql["connect_address"] = $"{Address}:{PostgresPort}";

@@ -23,8 +23,8 @@ public sealed class PrometheusTests(ApiCluster api)
     /// <summary>Choices of the setup. The displays and <c>check cluster_conditions</c> report them, and no alert does.</summary>
     private static readonly string[] Choices =
     [
-        "availability.shared-host", "availability.site-loss", "availability.too-few-nodes", "security.open-api",
-        "security.weak-raft-password",
+        "availability.shared-host", "availability.site-loss", "availability.too-few-nodes",
+        "security.sample-api-password", "security.weak-raft-password",
     ];
 
     private static readonly string[] Risks =

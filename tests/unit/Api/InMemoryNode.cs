@@ -54,7 +54,7 @@ internal sealed class InMemoryNode : INode
     /// <summary>What the nodes of the cluster share.</summary>
     public static NodeKey SharedKey { get; } = NodeKey.Of(RaftSecurity.Password("the secret of the nodes", "lab"))!;
 
-    public NodeKey? NodeKey { get; set; } = SharedKey;
+    public RequestKey? RequestKey { get; set; } = SharedKey;
 
     /// <summary>What the log waits for before it takes a command.</summary>
     public Func<Command, Task> Delay { get; set; } = static _ => Task.CompletedTask;

@@ -162,7 +162,7 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
     {
         using ApiClient client = new([new(api.Url.ToString())], Plain, false, "")
         {
-            NodeKey = new(static () =>
+            Key = new(static () =>
             {
                 Thread.Sleep(TimeSpan.FromSeconds(6));
                 return null;

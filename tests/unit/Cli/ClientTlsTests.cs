@@ -121,7 +121,7 @@ public sealed class ClientTlsTests : IDisposable
         await using var host = await StartAsync(ClientVerification.None, new("admin", "s:ü"));
         string[] change = ["edit-config", "-s", "loop_wait=2", "--force", "-k"];
         Assert.Equal((1, "Error: no auth header received (status 401)\n"), await RunAsync(host, "", change));
-        Assert.Equal("Error: not authenticated (status 401)\n",
+        Assert.Contains("HTTP 401: not authenticated",
             (await RunAsync(host, "ctl:\n  authentication: {username: admin, password: wrong}\n", change)).Error);
         Assert.Equal(0, (await RunAsync(host, "ctl:\n  authentication: {username: admin, password: 's:ü'}\n", change)).Code);
         change[2] = "loop_wait=3";

@@ -77,7 +77,7 @@ public sealed class ConditionDisplayTests
 
     [Theory]
     [InlineData(Takeover.NoEligibleMemberCode, """{"nofailover": true}""", "{}")]
-    [InlineData(SecurityCodes.OpenApi, """{"$warnings": "security.open-api"}""", "{}")]
+    [InlineData(SecurityCodes.SampleApiPassword, """{"$warnings": "security.sample-api-password"}""", "{}")]
     [InlineData(ProblemCodes.SiteLoss, """{"$site": "SITE"}""", "{}")]
     [InlineData(ProblemCodes.BackupNotSetUp, "{}",
         """{"postgresql": {"parameters": {"archive_mode": "on", "archive_command": "/bin/true"}}}""")]

@@ -70,7 +70,7 @@ public sealed class MemberAccessTests : IAsyncLifetime
         Assert.Equal(0, code);
 
         (code, printed) = await RunAsync("doctor", trust + "  authentication: {username: admin, password: wrong}\n");
-        Assert.Matches("failed +agent .*not authenticated", printed);
+        Assert.Matches("failed +cluster .*not authenticated", printed);
         Assert.DoesNotContain("voters respond", printed);
         Assert.Equal(1, code);
     }

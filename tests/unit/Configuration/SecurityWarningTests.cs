@@ -21,10 +21,9 @@ public sealed class SecurityWarningTests : IDisposable
     [InlineData(null, Everywhere, "restapi.authentication={username: a, password: b}")]
     [InlineData(null, Everywhere, "restapi.allowlist=[127.0.0.0/8, '::1', localhost]")]
     [InlineData(null, Everywhere, "restapi.verify_client=optional", "restapi.certfile=a", "restapi.cafile=b")]
-    [InlineData(SecurityCodes.OpenApi, Everywhere)]
-    [InlineData(SecurityCodes.OpenApi, Everywhere, "restapi.certfile=a")]
-    [InlineData(SecurityCodes.OpenApi, Everywhere, "restapi.allowlist=[10.0.0.0/8]")]
-    [InlineData(SecurityCodes.OpenApi, Everywhere, "restapi.authentication={username: a, password: choose-an-api-password}")]
+    [InlineData(null, Everywhere)]
+    [InlineData(null, Everywhere, "restapi.allowlist=[10.0.0.0/8]")]
+    [InlineData(SecurityCodes.SampleApiPassword, Everywhere, "restapi.authentication={username: a, password: choose-an-api-password}")]
     [InlineData(SecurityCodes.WeakRaftPassword, "raft.password=fifteen-letters")]
     [InlineData(SecurityCodes.WeakRaftPassword, "raft.password=the-password-of-step-2")]
     public void Insecure_settings_have_a_code(string? code, params string[] set) =>
@@ -50,9 +49,9 @@ public sealed class SecurityWarningTests : IDisposable
     public async Task Validation_warns_on_standard_error_and_succeeds()
     {
         var (code, output, error) = await FakeApi.RunAsync(
-            ["witness", fixture.Write(ConfigurationFixture.Minimal), "--validate-config", "-i", "--set", Everywhere]);
+            ["witness", fixture.Write(ConfigurationFixture.Minimal), "--validate-config", "-i", "--set", "raft.password=fifteen-letters"]);
         Assert.Equal((0, "The configuration of node1 is valid.\n"), (code, output));
-        Assert.Contains(SecurityCodes.OpenApi, error);
+        Assert.Contains(SecurityCodes.WeakRaftPassword, error);
     }
 
     [Theory]
@@ -65,10 +64,10 @@ public sealed class SecurityWarningTests : IDisposable
         var before = await FakeApi.RunAsync(list);
         var report = RecordedCluster.Report(2);
         api.Node.Do(new TouchMember(RecordedCluster.Name(2),
-            report with { TagsJson = MemberTags.WithWarnings(report.TagsJson, [SecurityCodes.OpenApi]) }));
+            report with { TagsJson = MemberTags.WithWarnings(report.TagsJson, [SecurityCodes.SampleApiPassword]) }));
         var after = await FakeApi.RunAsync(list);
         Assert.Equal((0, before.Output), (after.Code, after.Output));
-        Assert.Matches($"node2: .*{SecurityCodes.OpenApi}", after.Error);
+        Assert.Matches($"node2: .*{SecurityCodes.SampleApiPassword}", after.Error);
     }
 
     private NodeConfiguration Load(params string[] set) => fixture.Load(ConfigurationFixture.Minimal, set: set).Configuration!;

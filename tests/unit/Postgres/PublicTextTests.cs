@@ -11,6 +11,7 @@ public sealed class PublicTextTests
     [InlineData("host all all all ldap ldapbasedn=a ldapbindpasswd=two hush")]
     [InlineData("host all all all ldap ldapbindpassword=hush")]
     [InlineData("host all all radius radiussecrets=hush")]
+    [InlineData("host all all all ldap ldapurl=ldap://a:hush@b hush")]
     public void Invalid_rule_is_quoted_without_its_secret(string rule)
     {
         string? problem = HbaRules.Parse([rule]).Problem;
@@ -21,10 +22,10 @@ public sealed class PublicTextTests
     [Theory]
     [InlineData("FATAL:  command \"echo \"hush\"\" failed", "FATAL:  command \"***\" failed")]
     [InlineData("DETAIL:  The failed archive command was: push hush\nnext", "DETAIL:  The failed archive command was: ***\nnext")]
+    [InlineData("FATAL:  invalid value for parameter \"app.a\": \"hush\"", "FATAL:  invalid value for parameter \"app.a\": \"<masked>\"")]
     public void Server_log_is_quoted_without_commands(string log, string shown) => Assert.Equal(shown, PublicText.OfServerLog(log));
 
-    [Theory]
-    [InlineData("restore_command", "***")]
-    [InlineData("shared_buffers", "value")]
-    public void Only_a_secret_parameter_is_masked(string name, string shown) => Assert.Equal(shown, PublicText.OfParameter(name, "value"));
+    [Fact]
+    public void Obstacle_of_a_start_is_named_without_free_text() =>
+        Assert.Equal("app.a = '<masked>', jit = 'on'", $"{new StartObstacle("app.a", "hush")}, {new StartObstacle("jit", "on")}");
 }

@@ -45,7 +45,7 @@ public sealed class TwoPasswordTests
         ApiOptions options = ApiFixture.Options with { HasClusterSecret = true };
         await using ApiFixture api = await ApiFixture.StartAsync(options: options);
         (NodeKey server, NodeKey sender) = (NodeKey.Of(Of("c"))!, NodeKey.Of(Of("c"))!);
-        api.Node.NodeKey = server;
+        api.Node.RequestKey = server;
         using var client = new HttpClient(new NodeSigning(_ => sender, new SocketsHttpHandler { UseProxy = false })) { BaseAddress = api.Client.BaseAddress };
         int accepted = 0;
         foreach ((string served, string offered) in Choices.SelectMany(_ => Choices, static (served, offered) => (served, offered)))

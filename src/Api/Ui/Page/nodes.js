@@ -18,7 +18,8 @@ async function ask(path, { method = 'GET', body, version, reason, addressee, bas
     headers['Raft-Cluster'] = encodeURIComponent(addressee.cluster);
     headers['Raft-Member'] = encodeURIComponent(addressee.member);
   }
-  if (header && method !== 'GET') headers.Authorization = header;
+  // The configuration has masks for an anonymous reader.
+  if (header && (method !== 'GET' || path === 'config')) headers.Authorization = header;
   const answer = await fetch(base + path, {
     method, headers, body: body === undefined ? undefined : JSON.stringify(body), cache: 'no-store', redirect: 'error', signal: AbortSignal.timeout(patience),
     // A client certificate goes along over HTTPS; the user is only sent by the header above. Other nodes get none: before a change browsers ask them without it whether
@@ -26,7 +27,7 @@ async function ask(path, { method = 'GET', body, version, reason, addressee, bas
     credentials: location.protocol === 'https:' && base === home ? 'same-origin' : 'omit',
   });
   const text = await answer.text();
-  return { status: answer.status, text, version: answer.headers.get('ETag'), notes: answer.headers.get('Raft-Note'), json: () => JSON.parse(text) };
+  return { status: answer.status, text, version: answer.headers.get('ETag'), notes: answer.headers.get('Raft-Note'), code: answer.headers.get('Raft-Code'), json: () => JSON.parse(text) };
 }
 
 /** A document; throws when there is none. */
@@ -41,8 +42,8 @@ async function learnRights(header = account.header) {
   if (account.is === 'unknown') account = { ...account, is: 'asked' };
   try {
     const answer = await ask('config/check', { method: 'POST', body: {}, header, patience: 15000 });
-    account = answer.status === 401 ? { is: 'wanted', header: null, why: answer.text }
-      : answer.status === 403 ? { is: 'refused', header: null, why: answer.text }
+    account = answer.status === 403 || answer.code === 'access.no_rule' ? { is: 'refused', header: null, why: answer.text }
+      : answer.status === 401 ? { is: 'wanted', header: null, why: answer.text }
       : { is: header ? 'given' : 'none', header, why: '' };
   } catch {
     account = { is: 'unknown', header: null, why: 'The node did not respond.' };

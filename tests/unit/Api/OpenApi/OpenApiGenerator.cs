@@ -75,8 +75,9 @@ internal static class OpenApiGenerator
     private static (string[] Schemes, RouteResponse[] Refusals) Security(RouteAccess access) => access switch
     {
         RouteAccess.Open => ([], []),
-        RouteAccess.Operator or RouteAccess.OpenOrOperator => (["basic"], [Unauthorized, Forbidden]),
-        RouteAccess.Promise or RouteAccess.RaftGroup or RouteAccess.Administrator => (["basic", "node"], [Unauthorized, Forbidden]),
+        RouteAccess.OpenOrOperator => (["basic", "node"], [Unauthorized]),
+        RouteAccess.Operator or RouteAccess.Promise or RouteAccess.RaftGroup or RouteAccess.Administrator =>
+            (["basic", "node"], [Unauthorized, Forbidden]),
         RouteAccess.Node => (["node"], [Unauthorized]),
         _ => throw new ArgumentOutOfRangeException(nameof(access)),
     };
