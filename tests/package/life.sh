@@ -78,7 +78,8 @@ adopt_server() {
 
 join_two_nodes() {
   local command
-  command=$(grep 'sudo patroni-raft join' "$dir/adoption") && on node2 "$command" && on node3 "$command" && are_intact "$postgres" "${hosts[@]}"
+  command="$(grep 'sudo patroni-raft join' "$dir/adoption") <<<$(grep -o 'join1_.*' "$dir/adoption")" &&
+    on node2 "$command" && on node3 "$command" && are_intact "$postgres" "${hosts[@]}"
 }
 
 # dpkg-reconfigure runs the scripts of a package update, which stop and start the package's units.

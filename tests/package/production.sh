@@ -22,10 +22,12 @@ follow() {
     line=${line/TOKEN/$token} line=${line/TIME/${recovery_time:-}} line=${line/SOCKET_DIR/$socket}
     if [[ $line =~ ^([a-z0-9]+)\$\ (.*) ]]; then
       host=${BASH_REMATCH[1]} line=${BASH_REMATCH[2]}
+      [[ $line != *'patroni-raft join'* ]] || line+=" <<<$token"
+      [[ $line != *'password app'* ]] || line="yes choose-a-password | head -n 2 | $line"
       [ "$host" != primary ] || host=$(primary_host)
       output=$(if [ "$host" = client ]; then app_client "$line"; else on "$host" "$line"; fi 2>&1) || { printf '%s\n' "$output" "$host\$ $line"; return 1; }
       printf '%s\n' "$host\$ $line" "$output" >>"${PACKAGE_TRANSCRIPT:-/dev/null}"
-      [ -n "$token" ] || token=$(sed -n 's/^ *sudo patroni-raft join \([^ ]*\)$/\1/p' <<<"$output")
+      [ -n "$token" ] || token=$(sed -n 's/^ *\(join1_[^ ]*\)$/\1/p' <<<"$output")
       [ -n "$socket" ] || socket=$(sed -n 's/^ *psql -h \([^ ]*\) .*/\1/p' <<<"$output")
     elif ! grep -qF -- "$(without_numbers <<<"${line%...}")" <<<"$(without_numbers <<<"$output")"; then
       printf '%s\n' "$output" "The output lacks: $line"

@@ -5,16 +5,16 @@ quick_start_lines() { sed -n '/^<!-- quick start -->$/,/^```$/p' "$root/README.m
 
 has_two_commands_per_host() { [ "$(quick_start_lines | cut -d'$' -f1 | sort | paste -sd' ')" = 'node1 node1 node2 node2 node3 node3' ]; }
 
-# Runs the lines in order, and replaces only TOKEN. Writes the time from the start of "init" on, without installations, to $dir/time.
+# Runs the lines in order, and gives "join" the token that it asks for. Writes the time from the start of "init" on, without installations, to $dir/time.
 run_quick_start() {
   local line token='' output started spent=0
   while IFS= read -r line; do
     echo "$line"
     started=${EPOCHREALTIME/[.,]/}
-    line=${line/TOKEN/$token}
+    [[ $line != *'patroni-raft join'* ]] || line+=" <<<$token"
     output=$(on "${line%%\$*}" "${line#*\$ }" 2>&1) || { echo "$output"; return 1; }
     [[ $line == *' apt '* ]] || spent=$((spent + ${EPOCHREALTIME/[.,]/} - started))
-    [ -n "$token" ] || token=$(sed -n 's/^ *sudo patroni-raft join \([^ ]*\)$/\1/p' <<<"$output" | head -n 1)
+    [ -n "$token" ] || token=$(sed -n 's/^ *\(join1_[^ ]*\)$/\1/p' <<<"$output" | head -n 1)
   done < <(quick_start_lines)
   started=${EPOCHREALTIME/[.,]/}
   until_holds hosts_are_healthy || return

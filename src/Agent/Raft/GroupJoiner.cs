@@ -80,7 +80,7 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
             .Select(url => url.ToString().TrimEnd('/')));
         // The first node of `init` names itself, so that it never starts a second cluster after it has lost its Raft directory.
         if (left.Count == 0)
-            return new(AnswerKind.Later, "the Raft directory is empty, and raft.join names no other node; run 'patroni-raft join --replace TOKEN' on this machine");
+            return new(AnswerKind.Later, "the Raft directory is empty, and raft.join names no other node; run 'patroni-raft join --replace -' on this machine");
         List<Answer> answers = [];
         HashSet<string> asked = [];
         while (left.TryDequeue(out string? url))

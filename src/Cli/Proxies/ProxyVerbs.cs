@@ -16,7 +16,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
 {
     private readonly Argument<string?> token = new("TOKEN")
     {
-        Description = "A token from 'token', or - to read it from standard input. Not needed on a member, or to repeat the command",
+        Description = "A token from 'token', or - to be asked for it. Without the argument, the command asks if it needs a token",
         Arity = ArgumentArity.ZeroOrOne,
     };
     private readonly Option<bool> pooler = new("--pgbouncer") { Description = "Also set up PgBouncer, which hides switchovers from clients" };
@@ -160,7 +160,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
             : throw new CliException("--port, --replica-port, --status-port and --pgbouncer-port must all be different.", 2);
     }
 
-    /// <summary>Uses a token, or else the password from an earlier setup, or else the configuration of a member.</summary>
+    /// <summary>Uses a token, or else the password from an earlier setup, or else the configuration of a member, or else asks.</summary>
     private ProxyClient Connect(ParseResult parsed, string? target)
     {
         if (parsed.GetValue(token) is { } text)
@@ -177,8 +177,11 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         if (files is [var file] && ProxyPlan.Load(file) is { Token.Length: > 0 } stored && stored.ParseTokens() is [_, ..] own)
             return new(own, [.. client.Addresses(parsed), .. stored.Members ?? []], terminal);
 
-        return OfMember(parsed) is { } member && (wanted ?? member.Scope) == member.Scope ? member
-            : throw new CliException("A token is needed. Run 'patroni-raft token' on a member, and then 'sudo patroni-raft proxy setup TOKEN' here.", 2);
+        if (OfMember(parsed) is { } member && (wanted ?? member.Scope) == member.Scope) return member;
+
+        const string Missing = "A token is needed. Run 'patroni-raft token' on a member, and then 'sudo patroni-raft proxy setup' here in a terminal.";
+        // --cluster names a cluster that this machine knows, so a token could set up another one.
+        return wanted is null ? new([ClusterJoin.AskForToken(terminal, Missing)], client.Addresses(parsed), terminal) : throw new CliException(Missing, 2);
     }
 
     private ProxyClient? OfMember(ParseResult parsed)

@@ -59,7 +59,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         if (!isNew && HostChecks.IsFirstStart(node))
         {
             throw new CliException($"{file} exists, but the Raft directory {node.Raft.DataDirectory} is empty. If this node has lost its disk, "
-                + "run 'patroni-raft join --replace TOKEN'. To create another cluster, move the file away first.");
+                + "run 'patroni-raft join --replace -'. To create another cluster, move the file away first.");
         }
         if (request is { IsProduction: true, StandbyOf: null } && !isNew && node.Tls?.Mode != TlsMode.Required)
         {
@@ -133,7 +133,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         if (await calling is { } caller)
         {
             throw new CliException($"A Raft group at {caller} is calling {plan.At(raftPort)}, so this machine is still a member of a cluster. "
-                + "'init' would create a second, empty primary. To rejoin, run 'patroni-raft join --replace TOKEN'. "
+                + "'init' would create a second, empty primary. To rejoin, run 'patroni-raft join --replace -'. "
                 + "To leave that cluster, run 'patroni-raft raft remove NAME' there first.");
         }
 
@@ -276,6 +276,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         }
         terminal.Output.WriteLine("\nThe cluster needs three nodes to survive a failure. Within one hour, run this on two more machines.\n"
             + (machine.Choices.File is null ? "" : "Add --file for a configuration outside /etc/patroni-raft. ")
-            + $"On a third machine without PostgreSQL, add --witness.\n\n  sudo patroni-raft join {token}\n");
+            + "On a third machine without PostgreSQL, add --witness.\n\n  sudo patroni-raft join\n\n"
+            + $"The command asks for this token:\n\n  {token}\n");
     }
 }

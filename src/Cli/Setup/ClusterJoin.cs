@@ -31,7 +31,12 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
     public async Task RunAsync(CancellationToken cancellation)
     {
         JoinToken? token = await ReadTokenAsync(cancellation);
-        string file = token is not null ? machine.FileOf(token.Scope) : FileWithoutToken();
+        string? file = token is null ? FileWithoutToken() : null;
+        if (file is null)
+        {
+            token ??= AskForToken(terminal, WhyTokenIsNeeded());
+            file = machine.FileOf(token.Scope);
+        }
         var service = new AgentService(file, machine.User, terminal);
         if (machine.Choices.Start == StartMode.Service) await service.RequireUnitAsync(cancellation);
         bool isNew = !Path.Exists(file), isReplaced = false;
@@ -161,24 +166,34 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
     }
 
     /// <summary>Reads a token from an argument, in which "-" stands for the standard input.</summary>
-    public static JoinToken ParseToken(string text, Terminal terminal)
+    public static JoinToken ParseToken(string text, Terminal terminal) => text == "-"
+        ? AskForToken(terminal, "Standard input has no token. Run 'patroni-raft token' on a member.")
+        : Parse(text);
+
+    /// <summary>Reads a token from the terminal or from a pipe. Every user of the machine could see an argument.</summary>
+    /// <exception cref="CliException">The token is wrong, or the input is empty, for which <paramref name="missing"/> is the message.</exception>
+    public static JoinToken AskForToken(Terminal terminal, string missing)
     {
-        if (text == "-")
-            text = Console.IsInputRedirected ? InputLimits.ReadToken(terminal.Input, "Standard input") : terminal.PromptHidden("Token");
-        return JoinToken.Parse(text)
-            ?? throw new CliException("The token is incomplete or mistyped. Copy it again, or run 'patroni-raft token' on a member.", 2);
+        string text = Console.IsInputRedirected ? InputLimits.ReadToken(terminal.Input, "Standard input") : terminal.PromptHidden("Token");
+        return string.IsNullOrWhiteSpace(text) ? throw new CliException(missing, 2) : Parse(text);
     }
 
+    private static JoinToken Parse(string text) => JoinToken.Parse(text)
+        ?? throw new CliException("The token is incomplete or mistyped. Copy it again, or run 'patroni-raft token' on a member.", 2);
+
     /// <summary>A node that still has its configuration file knows the cluster's secrets, and needs no token.</summary>
-    private string FileWithoutToken()
+    private string? FileWithoutToken()
     {
+        if (!request.Replaces && machine.Choices.TokenFile is null) return null;
         IReadOnlyList<string> files = machine.Choices.File is { } given ? [given] : new LocalNodes(AgentService.ConfigurationDirectory, "/proc").Files();
-        return (request.Replaces || machine.Choices.TokenFile is not null) && files is [var only] && Path.Exists(only)
-            ? only
-            : throw new CliException("Missing argument 'TOKEN'. Run 'patroni-raft token' on a member." + (!request.Replaces ? ""
-                : files.Count > 1 ? " Or name this node's configuration with --file."
-                : $" The token is needed because no configuration was found at {machine.Choices.File ?? AgentService.ConfigurationDirectory}."), 2);
+        if (files.Count > 1)
+            throw new CliException("This machine has several nodes. Name this node's configuration with --file, or add - to enter a token.", 2);
+        return files is [var only] && Path.Exists(only) ? only : null;
     }
+
+    private string WhyTokenIsNeeded() =>
+        (request.Replaces ? $"No configuration was found at {machine.Choices.File ?? AgentService.ConfigurationDirectory}. " : "")
+        + "A token is needed. Run 'patroni-raft token' on a member, and pass its output to the standard input of this command.";
 
     private static int? PortOf(string? address) => Endpoint.TryParse(address, out _, out int? port) ? port : null;
 }

@@ -76,7 +76,7 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         if (own is { State: "running", Role: "primary" })
             throw new CliException($"{node.Name} is running as primary, and is not replaced. Run 'patroni-raft raft status'.");
         if (members.Count == 0)
-            throw new CliException("The configuration names no other member. Add a TOKEN from 'patroni-raft token' on a member, or -d http://HOST:PORT.", 2);
+            throw new CliException("The configuration names no other member. Add - to enter a token from 'patroni-raft token', or add -d http://HOST:PORT.", 2);
 
         // The CA was lost with the Raft directory, or has been replaced since.
         TlsReply? tls = await Machine.FetchTlsAsync(node, members, cancellation);

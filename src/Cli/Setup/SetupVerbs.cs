@@ -34,7 +34,7 @@ internal static class SetupVerbs
         Option<bool> rejectPlain = new("--reject-plain")
         { Description = "With --adopt --production: continue although clients are connected without TLS" };
         Option<string?> standbyOf = SetupOptions.Text("--standby-of", "TOKEN",
-            "Create a standby cluster of the cluster that has issued this token. With -, read the token from standard input");
+            "Create a standby cluster of the cluster that has issued this token. With -, ask for the token, which hides it from other users");
         var command = new Command("init", "Create a cluster with this machine as its first node")
             { scope, production, vip, endpoint, adopt, dsn, rejectPlain, standbyOf, locale };
         options.AddTo(command);
@@ -72,7 +72,10 @@ internal static class SetupVerbs
     private static Command Join(ClientOptionSet client, Terminal terminal)
     {
         var token = new Argument<string?>("TOKEN")
-        { Description = "The token from 'init' or 'token', or - to read it from standard input", Arity = ArgumentArity.ZeroOrOne };
+        {
+            Description = "The token from 'init' or 'token'. Other users can see an argument, so omit it, or give -, to be asked for the token",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
         var options = new SetupOptions("Read the token from this file, and wait up to five minutes for the file");
         var witness = new Option<bool>("--witness") { Description = "Join as a witness: a voter without PostgreSQL" };
         var replace = new Option<bool>("--replace") { Description = "Take the place of the member with this name or address, after it has lost its disk" };
@@ -111,7 +114,10 @@ internal static class SetupVerbs
             if (path is null) terminal.Output.WriteLine(token);
             else TokenIssuer.Write(path, token);
             if (path is null && terminal.IsInteractive)
-                terminal.Error.WriteLine($"Run 'sudo patroni-raft join TOKEN' on the new machine. Uses: {count}. Valid until {DateTime.UtcNow + time:u}.");
+            {
+                terminal.Error.WriteLine("Run 'sudo patroni-raft join' on the new machine, and enter this token. "
+                    + $"Uses: {count}. Valid until {DateTime.UtcNow + time:u}.");
+            }
             return 0;
         });
         return command;

@@ -109,7 +109,7 @@ internal sealed class NodeDirectory : IDisposable
                 RaftStartFailure.IdentityMismatch,
                 $"The Raft directory {Files.Path} belongs to {RaftAddress.Format(meta.Self)}, but raft.self_addr is {RaftAddress.Format(self)}."
                 + " Keep that directory, because it holds the cluster's CA and backup settings. If the other members have a"
-                + " quorum, run 'patroni-raft join --replace TOKEN' here. If all machines have moved, run 'patroni-raft raft"
+                + " quorum, run 'patroni-raft join --replace -' here. If all machines have moved, run 'patroni-raft raft"
                 + " force-new-cluster --new-address' on the last primary; see 'Move all machines' in docs/membership.md.");
         }
 

@@ -54,7 +54,7 @@ public static class ReadinessDecisions
         {
             return Decision.Do(NodeRule.NodeNameTaken, "this member is fenced, or its data is diverged or went back in time, so it "
                 + "cannot be the first node of a moved cluster; run 'patroni-raft raft force-new-cluster --new-address' on another "
-                + "member, and then 'patroni-raft join --replace TOKEN' here", new EndAgent(true));
+                + "member, and then 'patroni-raft join --replace -' here", new EndAgent(true));
         }
         if (view.State.Lease is { } lease && lease.Holder == view.Self)
             return Busy(view) ?? LeaseDecisions.OfFormerGeneration(view, lease);

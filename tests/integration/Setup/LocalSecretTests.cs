@@ -1,11 +1,31 @@
 using System.Text.Json.Nodes;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
 
-/// <summary>Secrets of a local file, marked with "hush", reach no open route and no bundle when the programs fail.</summary>
+/// <summary>Secrets of the configuration, marked with "hush", reach no open route and no bundle when the programs fail.</summary>
 public sealed class LocalSecretTests
 {
+    [Fact]
+    public Task Cluster_from_the_printed_commands_reveals_no_secret() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode first, SetupNode witness) = (cluster["n1"], cluster["n2"]);
+        Printed init = await cluster.MustAsync(["init", "main", "--production", .. first.Options]);
+        Assert.Contains("\n  sudo patroni-raft join\n", init.Output);
+        string[] join = ["join", "--witness", .. witness.WitnessOptions];
+        await cluster.RefusedAsync("patroni-raft token", join);
+        Printed joined = await Shell.ToEndAsync(
+            Product.Prepare(cluster.Root, Product.Executable[0], [.. Product.Executable.Skip(1), .. join]), SetupCluster.TokenIn(init) + "\n", 240);
+        Assert.True(joined.ExitCode == 0, joined.Error);
+
+        // A reader gets the whole configuration of a new cluster.
+        Assert.DoesNotContain(SettingMask.Text, (await first.GetAsync("/config")).Body);
+        await cluster.MustAsync("edit-config", "-c", first.File, "--force", "-p", "archive_command=true hush1", "-p", "pgrst.jwt_secret=hush2");
+        Assert.Contains("hush2", (await cluster.MustAsync("show-config", "-c", first.File)).Output);
+        await AssertPrivateAsync(cluster, first);
+    });
+
     [Fact]
     public Task Failed_bootstrap_programs_publish_no_argument() => SetupCluster.RunAsync(async cluster =>
     {

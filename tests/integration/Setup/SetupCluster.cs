@@ -145,12 +145,12 @@ internal sealed class SetupCluster : JudgedCluster
             $"expected a refusal with '{cause}', got {printed.ExitCode}: {printed.Output}{printed.Error}");
     }
 
-    /// <summary>Runs <c>init</c>, and returns the token of the printed command.</summary>
+    /// <summary>Runs <c>init</c>, and returns the printed token.</summary>
     public async Task<string> InitAsync(SetupNode node) => TokenIn(await MustAsync(["init", "main", .. node.Options]));
 
     public async Task<string> TokenAsync(SetupNode node, params string[] options) => (await MustAsync(["token", "-c", node.File, .. options])).Output.Trim();
 
-    public static string TokenIn(Printed printed) => Assert.Single(Regex.Matches(printed.Output, @"sudo patroni-raft join (\S+)")).Groups[1].Value;
+    public static string TokenIn(Printed printed) => Assert.Single(Regex.Matches(printed.Output, @"join1_\S+")).Value;
 
     protected override Task<string> DescribeAsync() => Task.FromResult(
         string.Join('\n', Directory.EnumerateFiles(Root, "*.log").Select(static log => $"--- {log}\n{Shell.Tail(log, 25)}")));

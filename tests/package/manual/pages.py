@@ -134,12 +134,12 @@ def membership(walk):
     walk.text('patroni-raft raft remove node3')
     walk.do(f'rm -r {FILE} /var/lib/patroni-raft/main /var/lib/postgresql/*/main-ha*', host='node3')
     token = walk.text('sudo patroni-raft token --uses 1')
-    walk.text('sudo patroni-raft join TOKEN', host='node3', replace={'TOKEN': token})
+    walk.text('sudo patroni-raft join', host='node3', replace={'join': f'join <<<{token}'})
     walk.settle()
 
     walk.do(f'systemctl stop {UNIT} && rm -r /var/lib/patroni-raft/main', host='node2')
     walk.until("patroni-raft list -f tsv | grep 'node2.*absent'")
-    walk.section('Replace a node', host='node2', replace={'TOKEN': walk.do('patroni-raft token')})
+    walk.section('Replace a node', host='node2')
     walk.lead_on('node1')
 
     for host in ('node3', 'node2'):
@@ -149,7 +149,7 @@ def membership(walk):
     walk.until('curl -sf http://10.34.0.1:8008/primary')
     token = walk.text('sudo patroni-raft token')
     for host in ('node2', 'node3'):
-        walk.text('sudo patroni-raft join TOKEN', host=host, replace={'TOKEN': token})
+        walk.text('sudo patroni-raft join', host=host, replace={'join': f'join <<<{token}'})
     walk.settle()
     walk.text('patroni-raft doctor')
 
@@ -354,7 +354,7 @@ def proxy(walk):
     walk.do(f"patroni-raft proxy setup {token} --pgbouncer 2>&1 | grep 'login through PgBouncer fails'", host='node3')
     walk.do("patroni-raft dsn --driver libpq | grep -v port=6432")
     walk.do(f'rm {local}', host='node3')
-    walk.section('Set up a proxy', host='node3', replace={'TOKEN': token, './patroni-raft_*_amd64.deb': ''})
+    walk.section('Set up a proxy', host='node3', replace={'--pgbouncer': f'--pgbouncer <<<{token}', './patroni-raft_*_amd64.deb': ''})
     walk.do(f'! systemctl is-active haproxy pgbouncer && mv {stock}.debian {stock}', host='node3')
     await_proxy(walk)
     walk.lead_on('node2')

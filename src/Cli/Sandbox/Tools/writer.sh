@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Inserts about five rows per second on the current primary, and reports interruptions. After Ctrl-C, counts the surviving rows.
-sql() { psql -XqAt -v ON_ERROR_STOP=1 "$DATABASE_URL" -c "$1" 2>/dev/null; }
+# psql connects by the libpq variables. Other users could see the password of DATABASE_URL in an argument.
+sql() { psql -XqAt -v ON_ERROR_STOP=1 -c "$1" 2>/dev/null; }
 command -v psql >/dev/null || { echo 'writer: psql is not installed' >&2; exit 1; }
 
 patiently() {

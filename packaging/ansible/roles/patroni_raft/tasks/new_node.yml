@@ -34,5 +34,5 @@
     - name: Report the error
       ansible.builtin.fail:
         msg: >-
-          {{ (ansible_failed_result.stdout_lines | default([]) | reject('search', 'patroni-raft join ') | list
+          {{ (ansible_failed_result.stdout_lines | default([]) | reject('search', 'join1_') | list
               + ansible_failed_result.stderr_lines | default([])) or ansible_failed_result.msg }}
