@@ -23,7 +23,11 @@ public static class MachineTuning
         ImmutableSortedDictionary<string, string> values = Derive(
             MachineSize.Read(settings.DataDir), int.Parse(limits["max_connections"]), int.Parse(limits["max_worker_processes"]),
             ParameterTranslation.SegmentBytesOf(settings.DataDir));
-        if (PreloadLibraries.IsShipped(Statements, settings.Binary("postgres"), majorVersion)) values = values.Add(Libraries, Statements);
+        if (PreloadLibraries.IsShipped(Statements, settings.Binary("postgres"), majorVersion))
+        {
+            // The module keeps the password of CREATE USER and ALTER ROLE in the statement's text, which pg_monitor may read.
+            values = values.Add(Libraries, Statements).Add($"{Statements}.track_utility", "off");
+        }
         return values.RemoveRange(settings.Parameters.Keys);
     }
 

@@ -19,6 +19,14 @@ public sealed class LocalSecretTests
             Product.Prepare(cluster.Root, Product.Executable[0], [.. Product.Executable.Skip(1), .. join]), SetupCluster.TokenIn(init) + "\n", 240);
         Assert.True(joined.ExitCode == 0, joined.Error);
 
+        await first.SqlAsync("CREATE EXTENSION pg_stat_statements");
+        await first.SqlAsync("CREATE USER app PASSWORD 'hush'");
+        await first.SqlAsync("ALTER ROLE app PASSWORD 'hush again'");
+        await first.SqlAsync("SELECT 1 AS tracked");
+        string? statements = await first.SqlAsync("SELECT string_agg(query, ' ') FROM pg_stat_statements");
+        Assert.Contains("tracked", statements);
+        Assert.DoesNotContain("hush", statements);
+
         // A reader gets the whole configuration of a new cluster.
         Assert.DoesNotContain(SettingMask.Text, (await first.GetAsync("/config")).Body);
         await cluster.MustAsync("edit-config", "-c", first.File, "--force", "-p", "archive_command=true hush1", "-p", "pgrst.jwt_secret=hush2");
