@@ -9,7 +9,7 @@ namespace Patroni.Raft.StateMachine.Configuration;
 /// </summary>
 internal static partial class HarmlessSettings
 {
-    /// <summary>The values of PostgreSQL's enumerated parameters, and the words in the options of its tools.</summary>
+    /// <summary>The values of PostgreSQL's enumerated parameters, the options of its tools, and commands that do nothing.</summary>
     private const string PostgresKeywords = """
         always never auto none all any try default local remote_apply remote_write minimal archive replica logical origin
         debug debug1 debug2 debug3 debug4 debug5 info notice warning error log fatal panic terse verbose ddl mod pl top
@@ -17,7 +17,7 @@ internal static partial class HarmlessSettings
         partition safe_encoding hex escape base64 content document postgres postgres_verbose sql_standard iso_8601
         serializable force_generic_plan force_custom_plan regress cache snapshot buffered immediate posix_fallocate
         write_zeros copy clone pause promote shutdown latest current text json xml yaml fast spread progress stream fetch
-        local0 local1 local2 local3 local4 local5 local6 local7 tlsv1 tlsv1.1 tlsv1.2 tlsv1.3
+        local0 local1 local2 local3 local4 local5 local6 local7 tlsv1 tlsv1.1 tlsv1.2 tlsv1.3 /bin/true /bin/false
         """;
 
     /// <summary>Parameters whose text is a list of names, a path or a format.</summary>
