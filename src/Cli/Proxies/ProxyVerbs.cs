@@ -180,8 +180,8 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         if (OfMember(parsed) is { } member && (wanted ?? member.Scope) == member.Scope) return member;
 
         const string Missing = "A token is needed. Run 'patroni-raft token' on a member, and then 'sudo patroni-raft proxy setup' here in a terminal.";
-        // --cluster names a cluster that this machine knows, so a token could set up another one.
-        return wanted is null ? new([ClusterJoin.AskForToken(terminal, Missing)], client.Addresses(parsed), terminal) : throw new CliException(Missing, 2);
+        if (wanted is not null) throw new CliException("This machine does not know that cluster. Omit --cluster to be asked for a token.", 2);
+        return new([ClusterJoin.AskForToken(terminal, Missing)], client.Addresses(parsed), terminal);
     }
 
     private ProxyClient? OfMember(ParseResult parsed)

@@ -31,7 +31,7 @@ internal static partial class HarmlessSettings
         recovery_target_time search_path session_preload_libraries shared_preload_libraries ssl_ca_file ssl_cert_file
         ssl_ciphers ssl_crl_dir ssl_crl_file ssl_dh_params_file ssl_ecdh_curve ssl_groups ssl_key_file ssl_tls13_ciphers
         stats_temp_directory synchronized_standby_slots synchronous_standby_names syslog_ident temp_tablespaces timezone
-        timezone_abbreviations unix_socket_directories unix_socket_group wal_consistency_checking
+        timezone_abbreviations unix_socket_directories unix_socket_group wal_consistency_checking output_plugin_libraries
         """;
 
     private static readonly FrozenSet<string> Keywords = Words(PostgresKeywords)

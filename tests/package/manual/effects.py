@@ -147,7 +147,10 @@ def settings_are_stored(cluster, arguments):
 
 
 def stored_setting(cluster, keys):
-    found = json.loads(cluster.run('curl -sf http://localhost:8008/config'))
+    # An anonymous reader gets masks in place of commands.
+    password = r"$(sed -n '/^restapi:/,/^raft:/s/^ *password: //p' /etc/patroni-raft/main.yml | tr -d \"\')"
+    found = json.loads(cluster.run(f'curl -sfk -u "admin:{password}" https://localhost:8008/config'
+                                   ' || curl -sf http://localhost:8008/config'))
     for key in keys:
         found = (found or {}).get(key)
     return {'on': 'true'}.get(found, found) if isinstance(found, str) else json.dumps(found)
