@@ -47,6 +47,9 @@ public sealed class ApiClient : IDisposable
     /// </summary>
     public Lazy<RequestKey?>? Key { get; init; }
 
+    /// <summary>Whether a read outside <c>/raft/</c> is signed to see requesters and values without masks.</summary>
+    public bool SignsReads { get; set; } = true;
+
     /// <summary>Why the file of a password is unusable. Added to the text of a response with status 401.</summary>
     public string? PasswordProblem { get; init; }
 
@@ -335,7 +338,7 @@ public sealed class ApiClient : IDisposable
             return await ExchangeAsync(node, method, path, body, timeout, ifMatch, null, groupKey, cancellation);
 
         var unsigned = await ExchangeAsync(node, method, path, body, timeout, ifMatch, credentials, null, cancellation);
-        if (!unsigned.InvitesSignature || Key?.Value is not { } key) return unsigned;
+        if (!unsigned.InvitesSignature || (unsigned.IsSuccess && !SignsReads) || Key?.Value is not { } key) return unsigned;
         var signed = await ExchangeAsync(node, method, path, body, timeout, ifMatch, credentials, key, cancellation);
         // A wrong Raft password must not prevent the diagnosis, for which an anonymous read is enough.
         if (signed.Status == 401) return unsigned.IsSuccess ? unsigned : signed;

@@ -55,6 +55,8 @@ internal sealed class SupportBundle : IDisposable
             .. diagnosis.Members.SelectMany(static member => OfEachNode.Select(route => ($"nodes/{Uri.EscapeDataString(member.Name).Replace(".", "%2E", StringComparison.Ordinal)}/", MemberChecks.Api(member), route))),
             .. diagnosis.Members.Count == 0 ? [] : OfCluster.Select(route => ("cluster/", cluster.Api.Nodes[0], route)),
         ];
+        // The bundle leaves the site, so it should get the masks of an anonymous reader.
+        cluster.Api.SignsReads = false;
         NodeReply[] replies = await Task.WhenAll(sources.Select(source => cluster.Api.AskAsync(source.Node, source.Route, cancellation)));
         foreach (((string folder, _, string route), NodeReply reply) in sources.Zip(replies))
         {
