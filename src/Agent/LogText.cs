@@ -61,6 +61,7 @@ internal static class LogText
         ReportResumed => "report of resumed poolers",
         ReleaseMemberSlot => "release of an absent member's slot",
         ReportSlot => "report of a slot change",
+        ReportSubscription => "report of an altered subscription",
         SetNodeMode or EndNodeMode => "change of node maintenance or manual fencing",
         NoteRequest => "audit record",
         ClaimReclone => "claim of a re-clone",

@@ -72,6 +72,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         bool isBusy = underWay is not null || isOutdated || leaderChange.IsRecent(now);
         RehearsalObservation rehearsed = rehearsals.Look(seen, state, upstream, isBusy || !applied.IsCurrent, parts.Ports.Latest);
         parts.LostWal.Look(seen);
+        if (underWay is null) parts.Subscriptions.Look(seen, state);
         MemberReport report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null);
         return new()
         {

@@ -85,6 +85,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Feeds = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { KeepsFeeds = true };
         Awaited = new(Instance, loggers.CreateLogger<AwaitedKeeper>());
         Horizons = new(Instance, loggers.CreateLogger<HorizonWatch>(), Ending);
+        Subscriptions = new(Instance, Report, loggers.CreateLogger<SubscriptionManager>(), Ending);
         Names = new(Instance, NamesAreSet, loggers.CreateLogger<NamesKeeper>());
         Poolers = new(files, voter.Cluster, Instance, wake, Ending, loggers.CreateLogger<PoolerKeeper>());
         Addresses = new(() => files.Current.Vip, Guard, voter.Jobs, wake, loggers.CreateLogger<AddressKeeper>());
@@ -124,6 +125,7 @@ internal sealed class NodeParts : IAsyncDisposable
     public SlotMaintenance Feeds { get; }
     public AwaitedKeeper Awaited { get; }
     public HorizonWatch Horizons { get; }
+    public SubscriptionManager Subscriptions { get; }
     public NamesKeeper Names { get; }
     public PoolerKeeper Poolers { get; }
     public AddressKeeper Addresses { get; }
@@ -140,10 +142,8 @@ internal sealed class NodeParts : IAsyncDisposable
     /// <summary>Tells the history what became of a slot. Once: the log of this node says it too, and nothing depends on it.</summary>
     public void TellSlot(string name, SlotFate? fate)
     {
-        ClusterState state = voter.Cluster.Current.State;
-        if (fate is not { } known || state.FeatureLevel < FeatureLevels.SlotsLevel) return;
-        var report = new Proposal(voter.Proposer.NextId(), new ReportSlot(voter.Self, name, known), false);
-        voter.Proposer.Post(report, TimeSpan.FromMilliseconds(state.Settings.TtlMs), voter.Mailbox.Wake);
+        if (fate is { } known && voter.Cluster.Current.State.FeatureLevel >= FeatureLevels.SlotsLevel)
+            Report(new ReportSlot(voter.Self, name, known));
     }
 
     public async ValueTask DisposeAsync()
@@ -159,6 +159,10 @@ internal sealed class NodeParts : IAsyncDisposable
         Looks.Dispose();
         await Instance.DisposeAsync();
     }
+
+    /// <summary>Proposes a command that only records an event.</summary>
+    private void Report(Command command) => voter.Proposer.Post(new Proposal(voter.Proposer.NextId(), command, false),
+        TimeSpan.FromMilliseconds(voter.Cluster.Current.State.Settings.TtlMs), voter.Mailbox.Wake);
 
     private void LookAgain()
     {

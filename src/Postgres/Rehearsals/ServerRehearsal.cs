@@ -18,13 +18,6 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, b
     private const string AllFail = "PostgreSQL runs, but all new logins fail";
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
-    // The worker uses the subscription's value, whatever the server's synchronous_commit is. The default is off.
-    private static readonly string SubscriptionsSql = $"""
-        SELECT {CatalogNames.Bytes("quote_ident(s.subname)")}, {CatalogNames.Bytes("quote_ident(d.datname)")}
-        FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
-        WHERE s.subenabled AND lower(s.subsynccommit) IN ('off', 'false', 'no', '0', 'local') ORDER BY d.datname, s.subname
-        """;
-
     private readonly List<RehearsalFailure> failures = [];
 
     /// <summary>After the round: the server's answers, or null without them.</summary>
@@ -60,7 +53,8 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, b
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             isLoggedIn = true;
             if (await BrokenLibrary.FindAsync(server, connection, timeout.Token) is { } library) Report(library);
-            if (isPrimary && isSynchronous) CheckSubscriptions(await InventoryReader.RowsAsync(connection, SubscriptionsSql, timeout.Token));
+            if (isPrimary && isSynchronous)
+                CheckSubscriptions(await Subscriptions.ReadAsync(connection, onlyEnabled: true, timeout.Token));
             Facts = await ServerFacts.ReadAsync(connection, timeout.Token);
             if (!Facts.InRecovery) await CheckCapacityAsync(connection, timeout.Token);
             Facts = await Facts.WithRulesAsync(connection, timeout.Token);
@@ -111,12 +105,12 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, b
             + $"{settings.Database} fail {cause}. The agent logs in without it, but backups fail; {library.Advice}");
     }
 
-    private void CheckSubscriptions(List<string[]> rows)
+    private void CheckSubscriptions(List<Subscription> found)
     {
-        if (rows.Count == 0) return;
-        string statements = string.Join("; ", rows.Take(NamedSubscriptions)
-            .Select(static row => $"in database {row[1]}, run: ALTER SUBSCRIPTION {row[0]} SET (synchronous_commit = on)"));
-        string more = rows.Count > NamedSubscriptions ? $"; and {rows.Count - NamedSubscriptions} more" : "";
+        if (found.Count == 0) return;
+        string statements = string.Join("; ", found.Take(NamedSubscriptions)
+            .Select(static one => $"in database {one.QuotedDatabase}, run: {one.Correction}"));
+        string more = found.Count > NamedSubscriptions ? $"; and {found.Count - NamedSubscriptions} more" : "";
         Fail(ProblemCodes.Subscription, "a subscription commits without waiting for a synchronous standby, so a failover can lose "
             + $"rows that the publisher will not send again; {statements}{more}");
     }

@@ -83,6 +83,10 @@ public sealed record InstanceStatus
     /// <summary>What clients of a primary have open.</summary>
     public OpenTransactions Transactions { get; init; } = OpenTransactions.None;
     /// <summary>
+    /// On a primary: the replication origins of its subscriptions, as one text. Empty without subscriptions.
+    /// </summary>
+    public string SubscriptionOrigins { get; init; } = "";
+    /// <summary>
     /// On a primary with synchronous standbys: whose commits do not wait for them all the same, because <c>synchronous_commit</c> is <c>off</c> or
     /// <c>local</c> by ALTER ROLE, ALTER DATABASE or a file. The first twenty; seconds old at most.
     /// </summary>

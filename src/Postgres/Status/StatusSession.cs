@@ -26,6 +26,15 @@ internal sealed class StatusSession : IAsyncDisposable
         FROM pg_stat_get_activity(NULL) WHERE backend_type = 'client backend'
         """;
 
+    /// <summary>
+    /// One text that changes with each CREATE SUBSCRIPTION. It does not read pg_subscription, because
+    /// DROP SUBSCRIPTION locks that catalog while it waits for the publisher.
+    /// </summary>
+    private static readonly string SubscriptionOrigins = $"""
+        SELECT {CatalogNames.Bytes("string_agg(roname, ' ' ORDER BY roname)")}
+        FROM pg_replication_origin WHERE roname ~ '^pg_[0-9]+$' HAVING count(*) > 0
+        """;
+
     private StatusSession(NpgsqlConnection connection, NpgsqlBatch batch, PostgresSettings settings, string login)
     {
         this.login = login;
@@ -114,6 +123,8 @@ internal sealed class StatusSession : IAsyncDisposable
             NotWaiting = main is { InRecovery: false, SynchronousStandbyNames.Length: > 0 }
                 ? await notWaiting.GetAsync(() => ReadTextsAsync(NotWaiting, cancellation))
                 : [],
+            SubscriptionOrigins =
+                main.InRecovery ? "" : string.Concat(await ReadTextsAsync(SubscriptionOrigins, cancellation)),
         };
     }
 

@@ -116,6 +116,7 @@ public static partial class ClusterStateMachine
         CommandTag.RecordConnection => RecordConnection(context, (RecordConnection)c),
         CommandTag.AnswerConnection => AnswerConnection(context, (AnswerConnection)c),
         CommandTag.ReportWalGap => RecordWalGap(context, (ReportWalGap)c),
+        CommandTag.ReportSubscription => SubscriptionHandlers.Record(context, (ReportSubscription)c),
     };
 #pragma warning restore CS8524
 }

@@ -141,6 +141,7 @@ public static class CommandCodec
         CommandTag.TellProxy => TellProxy.Read(ref r),
         CommandTag.ReleaseMemberSlot => ReleaseMemberSlot.Read(ref r),
         CommandTag.ReportSlot => ReportSlot.Read(ref r),
+        CommandTag.ReportSubscription => ReportSubscription.Read(ref r),
         CommandTag.RequestLossyFailover => RequestHandover.Read(ref r) with { AcceptsDataLoss = true },
         CommandTag.PledgeDetached => PledgeDetached.Read(ref r),
         CommandTag.FollowRemote => FollowRemote.Read(ref r),

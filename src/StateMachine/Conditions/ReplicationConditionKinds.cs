@@ -142,6 +142,7 @@ internal static class ReplicationConditionKinds
             "Reset the setting, unless a failover may lose these commits."),
         new("sync.subscription", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "A subscription commits without waiting for a synchronous standby, so a failover can lose its rows.",
-            "Run the `ALTER SUBSCRIPTION` statement in the message."),
+            "Run the `ALTER SUBSCRIPTION` statement in the message, "
+                + "or set [`manage_subscriptions`](failover.md#subscriptions)."),
     ];
 }

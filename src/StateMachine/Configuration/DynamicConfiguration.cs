@@ -115,6 +115,9 @@ public sealed record DynamicConfiguration
     /// <summary>Whether each member derives PostgreSQL's settings from its machine.</summary>
     public bool AutoTune { get; private init; }
 
+    /// <summary>Whether the primary makes subscriptions wait for the synchronous standbys.</summary>
+    public bool ManagesSubscriptions { get; private init; }
+
     /// <summary>Whether PostgreSQL stays stopped on all members, while the leader keeps its lease.</summary>
     public bool ClusterStopped { get; private init; }
 
@@ -244,6 +247,7 @@ public sealed record DynamicConfiguration
             CheckTimeline = SettingReader.Boolean(d["check_timeline"]) ?? false,
             Pause = SettingReader.Boolean(d["pause"]) ?? false,
             AutoTune = SettingReader.Boolean(d["auto_tune"]) ?? false,
+            ManagesSubscriptions = SettingReader.Boolean(d["manage_subscriptions"]) ?? false,
             ClusterStopped = SettingReader.Boolean(d["cluster_stopped"]) ?? false,
             MemberSlotsTtlMs = SettingReader.Milliseconds(d["member_slots_ttl"]) ?? 1_800_000,
             Remote = remote,

@@ -43,6 +43,7 @@ public static partial class DynamicConfigurationRules
         "backup" => FeatureLevels.BackupsLevel,
         "synchronous_cross_site" or "preferred_site" or "preferred_site_delay" => FeatureLevels.CrossSiteLevel,
         "manage_synchronized_standby_slots" => FeatureLevels.StandbySlotsLevel,
+        "manage_subscriptions" => FeatureLevels.ProfileLevel,
         _ => 0,
     };
 

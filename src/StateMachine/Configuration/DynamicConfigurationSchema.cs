@@ -112,6 +112,10 @@ public static class DynamicConfigurationSchema
                 ["preferred", "required"], "preferred", Dynamic),
             Of("manage_synchronized_standby_slots", SettingType.Boolean,
                 "With synchronous_mode, from PostgreSQL 17 on: manage synchronized_standby_slots even without a permanent logical slot.", "off", Dynamic),
+            Of("manage_subscriptions", SettingType.Boolean,
+                "With synchronous_mode: set synchronous_commit = on for every subscription, "
+                    + "so that a failover loses none of its rows.",
+                "off", Dynamic),
             Of("drop_unknown_slots", SettingType.Boolean, "Drop every slot that is neither a member's nor permanent nor ignored, as Patroni does.", "off",
                 Dynamic),
             BackupSettings.Schema,

@@ -80,6 +80,8 @@ public static class EventSentences
             + $"{Seconds(f.SignalledMs)}, "
             + (f.Left > 0 ? $"{f.Left} had not exited after {Seconds(f.ElapsedMs)}" : $"all had exited after {Seconds(f.ElapsedMs)}"),
         WalDiscarded e => Discarded(e.Node, e.Wal),
+        SubscriptionAltered e => $"{e.Node} set synchronous_commit = on for the subscription {e.Subscription} "
+            + $"in database {e.Database} (manage_subscriptions)",
         WalGapFound e =>
             $"{e.Node} was elected with WAL up to {e.Gap.Elected.End.Lsn}, but its complete records ended at {e.Gap.Found}"
             + (e.Gap.Elected.IsPromised ? $", so {e.Node} did not become the primary" : ""),

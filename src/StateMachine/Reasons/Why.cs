@@ -331,6 +331,10 @@ internal static class Why
     public static readonly With<int, int> WitnessReportsLater = new("witness.later",
         "The report of a witness needs feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
 
+    // Subscriptions
+    public static readonly With<int, int> SubscriptionsLater = new("subscription.later",
+        "The report of a subscription needs feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
+
     // Join tokens
     public static readonly With<int, int> TokensLater = new("token.later",
         "Join tokens need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");

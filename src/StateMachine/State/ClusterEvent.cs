@@ -74,6 +74,7 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(JoinTokenUsed), "join_token_used")]
 [JsonDerivedType(typeof(ProxyChanged), "proxy_changed")]
 [JsonDerivedType(typeof(BackupEnded), "backup_ended")]
+[JsonDerivedType(typeof(SubscriptionAltered), "subscription_altered")]
 public abstract record ClusterEvent;
 
 /// <summary>A node claimed the right to create the cluster.</summary>
@@ -373,6 +374,12 @@ public sealed record WalDiscarded(NodeName Node, DiscardedWal Wal) : ClusterEven
 /// <param name="Node">The winner.</param>
 /// <param name="Gap">The missing WAL.</param>
 public sealed record WalGapFound(NodeName Node, WalGap Gap) : ClusterEvent;
+
+/// <summary>The agent set <c>synchronous_commit = on</c> for a subscription. From feature level 11 on.</summary>
+/// <param name="Node">The primary.</param>
+/// <param name="Database">The subscription's database.</param>
+/// <param name="Subscription">The subscription.</param>
+public sealed record SubscriptionAltered(NodeName Node, string Database, string Subscription) : ClusterEvent;
 
 /// <summary>An operator took a node into maintenance, or fenced it.</summary>
 /// <param name="Node">The node.</param>

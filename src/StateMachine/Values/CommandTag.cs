@@ -30,4 +30,6 @@ internal enum CommandTag : byte
     // Kinds of feature level 10.
     RecordConnection = 192, AnswerConnection, ReportWalGap, StandWithoutLaterWal,
     RecordBackupWithFinding = 208,
+    // Kinds of feature level 11.
+    ReportSubscription = 232,
 }

@@ -28,7 +28,8 @@ public sealed class DriftTests
         Directory.Move(repository, repository + ".unmounted");
         Directory.CreateDirectory(repository);
         Assert.Contains("mount the backup repository", (await cluster.MustAsync(["join", token, .. standby.Options])).Output, StringComparison.Ordinal);
-        await cluster.SetAsync(primary, "synchronous_mode=true", "synchronous_mode_strict=true", Rules.Replace("{0}", "postgres"));
+        await cluster.SetAsync(primary, "synchronous_mode=true", "synchronous_mode_strict=true", "manage_subscriptions=false",
+            Rules.Replace("{0}", "postgres"));
         await Wait.UntilAsync("a synchronous standby", async () => await primary.SqlAsync("SHOW synchronous_standby_names") is { } names
             && names.Contains(standby.Name, StringComparison.Ordinal));
         await primary.SqlAsync($"CREATE SUBSCRIPTION feed CONNECTION 'host={cluster.Root} port=1' PUBLICATION feed WITH (connect = false)");

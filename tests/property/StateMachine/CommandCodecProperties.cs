@@ -155,6 +155,7 @@ public sealed class CommandCodecProperties
         Assert.Equal(176, CommandCodec.Encode(any.Envelope(typeof(ReportWitness)))[1]);
         Assert.Equal(177, CommandCodec.Encode(any.Envelope(typeof(SetProxy)))[1]);
         Assert.Equal(178, CommandCodec.Encode(any.Envelope(typeof(RemoveProxy)))[1]);
+        Assert.Equal(232, CommandCodec.Encode(any.Envelope(typeof(ReportSubscription)))[1]);
     }
 
     [Theory]

@@ -272,6 +272,7 @@ public sealed class ScriptPlayer
         32 when Pick(2) == 0 => Order(),
         32 when Pick(6) == 0 => new ClaimReclone(OftenUnknown, new(5)),
         32 when Pick(6) == 0 => new ReportDiscardedWal(OftenUnknown, new(Pick(3), new(1), AnyLsn, AnyLsn, Pick(3), 1, 2, "saved", "pg_waldump", "")),
+        32 when Pick(8) == 0 => new ReportSubscription(OftenUnknown, "app", "feed"),
         32 when Pick(4) == 0 => new ReportSlot(OftenUnknown, Rarely ? "b" : "c", (SlotFate)Pick(3)),
         32 when Pick(3) == 0 => new TellProxy(AnyNode, Rarely ? "" : "postgres://p"),
         32 => new ReportFenced(AnyNode, new(AnyEpoch, Pick(3), "vorbei", (int)Pick(3), Pick(9), Pick(9), (int)Pick(2))),

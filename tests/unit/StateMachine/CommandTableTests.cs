@@ -164,6 +164,8 @@ public sealed class CommandTableTests
             FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(ReportWalGap)] = new(c => new ReportWalGap(Epoch(c), new(1), false),                               FeatureLevel,      FeatureLevel,
             FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(ReportSubscription)] = new(_ => new ReportSubscription(B, "app", "feed"),                          FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
             Accepted,          IllegalTransition, IllegalTransition),
     };

@@ -1,0 +1,54 @@
+using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Backups;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>What a cluster from <c>init</c> does for the kinds of data that replication alone does not protect.</summary>
+public sealed class ProfileDataTests
+{
+    private const string Shop = "The Shop";
+
+    [Fact]
+    public Task Data_is_protected_or_its_loss_is_announced() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
+        string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
+        await cluster.SetAsync(a, "ttl=60", "manage_subscriptions=true", "postgresql.parameters.wal_level=logical");
+        await a.SqlAsync($"CREATE DATABASE \"{Shop}\"");
+        await cluster.MustAsync("restart", "--rolling", "--force", "-c", a.File);
+        await cluster.MustAsync(["join", token, .. b.Options]);
+        await b.IsQuorumStandbyAsync();
+
+        await CheckSubscriptionAsync(cluster, a, b);
+    });
+
+    /// <summary>The publisher is another database of the same server. Its commits do not wait for the standby.</summary>
+    private static async Task CheckSubscriptionAsync(SetupCluster cluster, SetupNode primary, SetupNode standby)
+    {
+        await cluster.SetAsync(primary, "synchronous_mode_strict=true");
+        await primary.SqlAsync("CREATE TABLE sent (id int PRIMARY KEY); CREATE PUBLICATION feed FOR TABLE sent");
+        await primary.SqlAsync("SELECT 1 FROM pg_create_logical_replication_slot('feed', 'pgoutput')");
+        await InShopAsync(primary, "CREATE TABLE sent (id int PRIMARY KEY)");
+        await InShopAsync(primary, $"CREATE SUBSCRIPTION \"My Feed\" CONNECTION '{ConnectionString(primary)}' PUBLICATION feed "
+            + "WITH (create_slot = false, slot_name = feed, copy_data = false)");
+
+        JsonNode altered = await Wait.ForAsync("the event", async () => (await standby.GetAsync("/events")).Json!["events"]!.AsArray()
+            .Select(static record => record!["event"]!).SingleOrDefault(static one => (string?)one["type"] == "subscription_altered"));
+        Assert.Equal(("\"The Shop\"", "\"My Feed\""), ((string?)altered["database"], (string?)altered["subscription"]));
+
+        await standby.StopAsync();
+        string? before = await primary.SqlAsync(
+            "SET synchronous_commit = local; INSERT INTO sent VALUES (1) RETURNING pg_current_wal_insert_lsn()::text");
+        await Wait.UntilAsync("the worker to wait for the standby", async () => await primary.SqlAsync(
+            "SELECT wait_event FROM pg_stat_activity WHERE pid IN (SELECT pid FROM pg_stat_subscription)") == "SyncRep");
+        Assert.Equal("True",
+            await primary.SqlAsync($"SELECT confirmed_flush_lsn <= '{before}' FROM pg_replication_slots WHERE slot_name = 'feed'"));
+    }
+
+    private static string ConnectionString(SetupNode node) =>
+        $"host={node.Address} port={node.Port} dbname=postgres user=postgres password={node.Configuration.Postgresql!.Superuser.Password}";
+
+    private static Task<string?> InShopAsync(SetupNode node, string sql) =>
+        node.SqlAsync(sql, $"Database={Shop};Username=postgres;Password={node.Configuration.Postgresql!.Superuser.Password}");
+}
