@@ -53,10 +53,13 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             // A default must not expire backups. Without recorded settings, all of them and the next one are kept.
             if (retention is null && former?.Location != repository.Location) kept = Math.Max(kept, inherited?.Retention ?? existing + 1);
             if (former?.Location != repository.Location && state.FeatureLevel >= BackupSettings.RecoveryWindowLevel) days ??= inherited?.RetentionDays;
+            // With a count alone, a few manual backups would erase the whole recovery window.
+            if (retention is null && inherited is null && HasNoRetention(settings)
+                && state.FeatureLevel >= BackupSettings.RecoveryWindowLevel) days ??= BackupSettings.NewRetentionDays;
             if (existing > 0 && former?.Location != repository.Location)
             {
                 await ConfirmAsync(view, "The repository already has backups of this database. No other cluster may write to it, "
-                    + $"and only {kept} full backups will be kept.", cancellation);
+                    + $"and the repository will keep only {DescribeRetention(kept, days)}.", cancellation);
             }
             if (former is not null && IsEncrypted(DurableFile.TryRead(former.OptionsFile)) && !IsEncrypted(choice.Text))
                 await ConfirmAsync(view, "The present repository is encrypted, but the new options have no repo1-cipher-pass.", cancellation);
@@ -69,8 +72,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         {
             await Task.WhenAll(members.Select(member => backups.StepAsync(member.Api, new("clean", repository.Name), CleanLimit, cancellation)));
         }
-        terminal.Output.WriteLine($"WAL is now archived, and the repository keeps {kept} full backups"
-            + (days is null ? "." : $", and the backups for the last {days} days."));
+        terminal.Output.WriteLine($"WAL is now archived, and the repository keeps {DescribeRetention(kept, days)}.");
         if (former is null) terminal.Output.WriteLine(DescribeSchedules(inherited));
         if (choice.HasSecrets) terminal.Output.WriteLine("Keep a copy of the credentials outside the cluster. A restore on new machines needs them.");
         if (former is not null && former.Location != repository.Location)
@@ -92,6 +94,15 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         }
         await backups.FollowAsync(run => run.Id > lastRun && run.Kind is "full" or "diff", terminal, cancellation);
     }
+
+    /// <summary>
+    /// A cluster with a repository keeps its retention, also if that is only the default of <c>backup.retention</c>.
+    /// </summary>
+    private static bool HasNoRetention(DynamicConfiguration settings) =>
+        settings.Backup.Repository is null && settings.Document.Find("backup.retention") is not SettingScalar;
+
+    private static string DescribeRetention(long kept, long? days) =>
+        days is null ? $"{kept} full backups" : $"{kept} full backups, and the backups for the last {days} days";
 
     /// <summary>A file that is given again for its new keys may still have a retention that the operator has raised since.</summary>
     private RepositoryChoice KeepRetention(RepositoryChoice choice, BackupSettings present)

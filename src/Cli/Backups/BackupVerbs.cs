@@ -108,7 +108,8 @@ internal static class BackupVerbs
     private static Command Setup(ClientOptionSet client, Terminal terminal)
     {
         var options = new RepositoryOptions("--repo", "The repository");
-        Option<int?> retention = Values.Integer("--retention", "Number of full backups to keep (default: 2)");
+        Option<int?> retention = Values.Integer("--retention",
+            "Number of full backups to keep (default: 2, and all backups for the last 7 days)");
         var name = new Option<string?>("--name") { Description = "Name of this node, if the configuration file describes several nodes", HelpName = "NAME" };
         Option<bool> force = ClusterVerb.Force();
         Command command = options.AddTo(new("setup", "Configure pgBackRest on all nodes, and take the first backup"), retention, name, force);

@@ -18,6 +18,11 @@ public readonly partial record struct BackupSettings(string? Repository, string?
     /// <summary>The feature level from which <c>retention_days</c>, <c>disabled</c> and options for single commands exist.</summary>
     public const int RecoveryWindowLevel = 9;
 
+    /// <summary>
+    /// The <c>retention_days</c> that <c>backup setup</c> writes unless the operator has chosen a retention.
+    /// </summary>
+    public const int NewRetentionDays = 7;
+
     private const SettingPlaces Dynamic = SettingPlaces.Dynamic;
 
     /// <summary>The number of days that the recovery window covers at least, or null.</summary>
@@ -37,7 +42,9 @@ public readonly partial record struct BackupSettings(string? Repository, string?
         Text("repository", "The pgBackRest repository. Set by patroni-raft backup setup."),
         Text("command", "Command that takes a backup on the primary, instead of repository."),
         Ranged("retention", SettingType.Integer, "Number of full backups that the repository keeps.", 1, LargestRetention, "2", Dynamic),
-        Ranged("retention_days", SettingType.Integer, "The repository also keeps all backups that a recovery to this many days ago needs.",
+        Ranged("retention_days", SettingType.Integer,
+            "The repository also keeps all backups that a recovery to this many days ago needs. "
+                + "A new backup setup without a chosen retention sets 7.",
             1, LargestRetention, "", Dynamic),
         Of("disabled", SettingType.Boolean, "Confirms that backups were turned off on purpose, which ends the problem backup.stopped.", "false", places: Dynamic),
         Of("expire_inherited", SettingType.Boolean,

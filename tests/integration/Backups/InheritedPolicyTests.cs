@@ -25,5 +25,6 @@ public sealed class InheritedPolicyTests
         Assert.All(backups, static backup => Assert.True(Directory.Exists(backup)));
         JsonNode settings = (await rebuilt.GetAsync("/config")).Json!["backup"]!;
         Assert.Equal((12, schedule, null), ((int)settings["retention"]!, (string?)settings["full_schedule"], (string?)settings["schedule"]));
+        Assert.Null(settings["retention_days"]);
     });
 }

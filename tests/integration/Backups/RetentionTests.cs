@@ -8,12 +8,12 @@ namespace Patroni.Raft.IntegrationTests.Backups;
 public sealed class RetentionTests
 {
     [Fact]
-    public Task Manual_full_backups_do_not_erase_the_retention_in_days() => SetupCluster.RunAsync(async cluster =>
+    public Task Manual_full_backups_do_not_erase_the_seven_days_of_a_new_setup() => SetupCluster.RunAsync(async cluster =>
     {
         SetupNode a = cluster["a"];
         string repository = Path.Combine(cluster.Root, "repository");
         await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
-        await cluster.SetUpAsync(a, "--repo", repository, "--option", "repo1-retention-full-type=time", "--option", "repo1-retention-full=7");
+        await cluster.SetUpAsync(a, "--repo", repository);
         string early = (await a.SqlAsync("SELECT clock_timestamp()::text"))!;
         await a.ArchiveRowAsync();
         string late = (await a.SqlAsync("SELECT clock_timestamp()::text"))!, segment = await a.ArchiveRowAsync();
@@ -60,6 +60,12 @@ public sealed class RetentionTests
         Printed setup = await cluster.BackupAsync(a, ["setup", .. options, "--option", "job-retry=1", "--options-file", empty]);
 
         Assert.Equal(2, BackupSteps.FullBackups(repository).Length);
+        // A setup without days gets none, also when it is repeated without a retention.
+        await cluster.BackupAsync(a, "setup", "--repo", repository);
+        Assert.Null((await a.GetAsync("/config")).Json!["backup"]!["retention_days"]);
+        await cluster.BackupAsync(a, "setup", "--repo", repository,
+            "--option", "repo1-retention-full-type=time", "--option", "repo1-retention-full=3");
+        Assert.Equal(3, (int?)(await a.GetAsync("/config")).Json!["backup"]!["retention_days"]);
         Assert.Matches("(?s)--options-file is empty.*lower than the cluster's retention", setup.Error);
         await cluster.RefusedAsync("it is empty", ["init", "main", "--from-repo", repository, "--to", "", .. cluster["copy"].Options]);
     });
