@@ -27,6 +27,7 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(RepositoryRequest))]
 [JsonSerializable(typeof(RepositoryResponse))]
 [JsonSerializable(typeof(PoolersResponse))]
+[JsonSerializable(typeof(UnloggedTablesResponse))]
 [JsonSerializable(typeof(SiteResponse))]
 [JsonSerializable(typeof(IReadOnlyDictionary<string, string>))]
 [JsonSerializable(typeof(ConfigHistoryResponse))]

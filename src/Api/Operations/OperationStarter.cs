@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Commands;
@@ -20,6 +21,7 @@ internal static class OperationStarter
         CancellationToken cancellation = context.RequestAborted;
         await api.WaitForFirstLevelAsync(cancellation);
         SiteFacts? site = kind is PromotionParameters.Kind or RebuildParameters.Kind ? await SiteAsync(api, cancellation) : null;
+        UnloggedTablesResponse? unlogged = null;
         for (int attempt = 1; ; attempt++)
         {
             ClusterState before = await api.ReadAsync(cancellation);
@@ -32,6 +34,9 @@ internal static class OperationStarter
                 return (new OperationPlan.Refused(OutcomeCode.Invalid, refusal), before, 0);
             if (kind == DemotionParameters.Kind && plan is OperationPlan.Ready { With: PatchConfig demotion } ready)
                 plan = await DemotionCheck.RunAsync(api, before, ready, demotion, cancellation);
+            if (plan is OperationPlan.Ready { DemotesPrimary: true } moving
+                && (unlogged ??= await UnloggedCheck.ReadAsync(api, cancellation))?.Warning() is { } emptied)
+                plan = moving with { Warnings = moving.Warnings.Add(emptied) };
             if (command is null || isCheck || plan is OperationPlan.Refused) return (plan, before, 0);
             (Outcome outcome, ClusterState after) = await api.ProposeAsync(context, command);
             if (outcome.IsAccepted) return (plan, after, outcome.Index);

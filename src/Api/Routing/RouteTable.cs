@@ -76,6 +76,9 @@ internal static class RouteTable
                 "The state is ready, unreachable (a switchover skips the pooler) or refused (a switchover is cancelled). "
                 + "The list is empty on a witness and in a standby cluster.")
             .Returns<PoolersResponse>("The name, state (ready, unreachable or refused) and reason of each pooler."),
+        Route("GET", "/unlogged-tables", Operator, UnloggedTableEndpoints.List)
+            .About("The unlogged tables, which a switchover or failover empties.", "The lists are empty in a standby cluster.")
+            .Returns<UnloggedTablesResponse>("The tables.").Returns(503, "This node has no data directory that it can read."),
         Route("GET", "/site", Open, SiteEndpoints.Get)
             .About("Replication status of a standby cluster. Queries the remote primary.",
                 "`follows` is `nobody`, `demoting` or `remote`. `applies_late` indicates a replay delay. "

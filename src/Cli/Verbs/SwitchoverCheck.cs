@@ -32,6 +32,7 @@ internal static class SwitchoverCheck
         notes.AddRange(view.ConditionLines);
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
+        if (status is not null && await UnloggedWarningAsync(cluster, leader, cancellation) is { } emptied) notes.Add(emptied);
         if (status is not null && ClusterView.Api(leader) is { } primary)
             AddPoolers(name, await cluster.Api.AskSlowAsync(primary, "/poolers", cancellation), notes, refusals);
 
@@ -40,6 +41,19 @@ internal static class SwitchoverCheck
         foreach (var note in notes) terminal.Output.WriteLine($"note  {note}");
         foreach (var refusal in refusals) terminal.Output.WriteLine($"no    {refusal}");
         return refusals.Count == 0 ? 0 : 1;
+    }
+
+    /// <summary>
+    /// Names the unlogged tables. Null if there are none, or if the leader's agent is too old to know the route.
+    /// </summary>
+    public static async Task<string?> UnloggedWarningAsync(
+        ClusterClient cluster, ClusterMember leader, CancellationToken cancellation)
+    {
+        if (ClusterView.Api(leader) is not { } primary) return null;
+        NodeReply reply = await cluster.Api.AskSlowAsync(primary, "/unlogged-tables", cancellation);
+        return reply.As<UnloggedTablesResponse>() is { } found ? found.Warning()
+            : reply.Answer?.Status == 404 ? null
+            : $"the change of the primary empties all unlogged tables, but {leader.Name} did not list them";
     }
 
     /// <summary>One warning for each candidate with a collation mismatch.</summary>

@@ -115,6 +115,10 @@ internal static class SwitchoverVerbs
 
         await TellArchiveAsync(cluster, view, terminal, cancellation);
         await WarnOfCandidatesAsync(cluster, wish, view, terminal, cancellation);
+        // A failover must not wait for a leader that may hang.
+        if (wish.IsSwitchover
+            && await SwitchoverCheck.UnloggedWarningAsync(cluster, view.Leader!, cancellation) is { } emptied)
+            terminal.Error.WriteLine($"Warning: {emptied}.");
         Confirm(wish, view, at, terminal);
         if (!wish.Force) await new Confirmation(cluster, view, terminal).RequireUnchangedAsync(cancellation);
         return await SendAsync(cluster, wish, view, at, terminal, cancellation);

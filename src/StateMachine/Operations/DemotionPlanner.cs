@@ -61,6 +61,7 @@ internal sealed class DemotionPlanner() : OperationPlanner<DemotionParameters>(O
         {
             With = new PatchConfig(patch, input.State.Config.Version),
             Warnings = input.State.Settings.Pause ? ["the cluster is paused, so the primary does not stop until you run 'patroni-raft resume'"] : [],
+            DemotesPrimary = true,
         };
     }
 

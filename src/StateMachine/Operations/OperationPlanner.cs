@@ -36,6 +36,9 @@ public abstract record OperationPlan
         /// <summary>Consequences that the operator should know.</summary>
         public ImmutableArray<string> Warnings { get; init; } = [];
 
+        /// <summary>Whether the primary becomes a standby, which empties the unlogged tables.</summary>
+        public bool DemotesPrimary { get; init; }
+
         /// <summary>A command that is applied together with the first step, or null.</summary>
         public Command? With { get; init; }
 

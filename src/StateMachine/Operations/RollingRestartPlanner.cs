@@ -48,7 +48,11 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         OperationStep first = parameters.Schedule is { } at
             ? new(Scheduled, at.ToUnixTimeMilliseconds() - input.UnixNowMs + timeoutMs)
             : Verify(new(Inspect, timeoutMs), order, default);
-        return new OperationPlan.Ready(first, [.. Describe(parameters, order, restarts)]) { Warnings = [.. Warnings(state, order, restarts)] };
+        return new OperationPlan.Ready(first, [.. Describe(parameters, order, restarts)])
+        {
+            Warnings = [.. Warnings(state, order, restarts)],
+            DemotesPrimary = restarts.Contains(order.Leader) && order.SwitchesOver,
+        };
     }
 
     protected override OperationMove Next(Operation operation, RollingRestartParameters parameters, PlanInput input)

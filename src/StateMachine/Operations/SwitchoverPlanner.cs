@@ -72,6 +72,7 @@ internal sealed class SwitchoverPlanner(string kind) : OperationPlanner<Switchov
         return new OperationPlan.Ready(new(CatchUp, StepMs) { Node = candidate }, [prepare, $"Switch over from {state.Leader} to {candidate}"])
         {
             Warnings = CollationRules.HasMismatch(state, candidate) ? [CollationRules.Warning(candidate.Value)] : [],
+            DemotesPrimary = true,
         };
     }
 

@@ -16,12 +16,33 @@ public sealed class ProfileDataTests
         string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. a.Options]));
         await cluster.SetAsync(a, "ttl=60", "manage_subscriptions=true", "postgresql.parameters.wal_level=logical");
         await a.SqlAsync($"CREATE DATABASE \"{Shop}\"");
-        await cluster.MustAsync("restart", "--rolling", "--force", "-c", a.File);
+        await InShopAsync(a, "CREATE UNLOGGED TABLE cache AS SELECT 1 AS id");
+
+        // A restart in place keeps unlogged tables.
+        Assert.DoesNotContain("unlogged", (await cluster.MustAsync("restart", "--rolling", "--force", "-c", a.File)).Error);
+        Assert.Equal("1", await InShopAsync(a, "SELECT count(*) FROM cache"));
         await cluster.MustAsync(["join", token, .. b.Options]);
         await b.IsQuorumStandbyAsync();
 
-        await CheckSubscriptionAsync(cluster, a, b);
+        await CheckUnloggedTablesAsync(cluster, a, b);
+        await CheckSubscriptionAsync(cluster, b, a);
     });
+
+    private static async Task CheckUnloggedTablesAsync(SetupCluster cluster, SetupNode primary, SetupNode standby)
+    {
+        string[][] plans =
+        [
+            ["switchover", "--check"], ["switchover", "--make-synchronous", "--check"], ["restart", "--rolling", "--check"],
+            ["switchover", "--force"],
+        ];
+        foreach (string[] plan in plans)
+        {
+            Printed printed = await cluster.MustAsync([.. plan, "-c", primary.File]);
+            Assert.Contains("unlogged tables: \"The Shop\".public.cache.", printed.Output + printed.Error, StringComparison.Ordinal);
+        }
+        Assert.Equal("0", await InShopAsync(standby, "SELECT count(*) FROM cache"));
+        await primary.IsQuorumStandbyAsync();
+    }
 
     /// <summary>The publisher is another database of the same server. Its commits do not wait for the standby.</summary>
     private static async Task CheckSubscriptionAsync(SetupCluster cluster, SetupNode primary, SetupNode standby)

@@ -1,0 +1,34 @@
+using Patroni.Raft.Agent.Jobs;
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.Postgres.Inventory;
+
+namespace Patroni.Raft.Api.Operations;
+
+/// <summary>Finds the tables that a change of the primary would empty, while the primary still serves clients.</summary>
+internal static class UnloggedCheck
+{
+    /// <summary>A hung disk must not hold up the switchover that leaves it.</summary>
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(4);
+
+    /// <summary>
+    /// Null on a witness, and if the data directory cannot be read. The tables of a standby cluster have no rows to
+    /// lose.
+    /// </summary>
+    public static async Task<UnloggedTablesResponse?> ReadAsync(ApiContext api, CancellationToken cancellation)
+    {
+        if (api.View.State.IsStandbyCluster) return new([], []);
+        if (api.Node is not ILocalNode { Postgres: { } settings }) return null;
+        try
+        {
+            UnloggedSurvey found = await BackgroundJobs.OffloadAsync(() => UnloggedSurvey.ReadAsync(settings, cancellation))
+                .WaitAsync(Limit, cancellation);
+            return new(found.Tables, found.Unread);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or TimeoutException)
+        {
+            return null;
+        }
+    }
+}
