@@ -44,6 +44,7 @@ internal sealed class RebuildRecovery(BackupRepository repository, PostgresSetti
             {
                 Stalled = terminal.Error.WriteLine,
                 CopyWarning = warnings.Add,
+                DeactivatesJobs = repository.Scope != settings.Scope,
             };
             BootstrapResult result = await bootstrap.RunAsync(cancellation);
             if (result is BootstrapResult.Done { Control.CheckpointTimeline: var timeline })

@@ -52,6 +52,11 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     /// </summary>
     public Action<string>? CopyWarning { get; init; }
 
+    /// <summary>
+    /// For a copy: whether the jobs of pg_cron are deactivated, because the copy does not replace the original.
+    /// </summary>
+    public bool DeactivatesJobs { get; init; }
+
     /// <summary>The exit status of the custom method, once it has ended.</summary>
     public int? MethodStatus { get; private set; }
 
@@ -206,7 +211,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
             bool recovers = role is ConfiguredRole.Recovery;
             bool restores = SignalFiles.HasRecovery(settings.DataDir);
             ImmutableArray<string> options = configuration.PrivateCommandLine(socket, control);
-            if (CopyWarning is not null) options = options.Add("--max_logical_replication_workers=0");
+            // Subscriptions and job schedulers would begin as soon as the recovery ends.
+            if (CopyWarning is not null) options = options.Add("--max_worker_processes=0");
             LaunchResult launch = controller.Launch(
                 new(LaunchMode.Private, Epoch.None, recovers ? [.. options, .. ServerConfiguration.RecoveryOptions] : options));
             if (launch is not LaunchResult.Launched launched) return ((LaunchResult.Refused)launch).Reason;
@@ -224,6 +230,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
                 (await RestoreWarnings.FindDamageAsync(socket, settings, cancellation)).ForEach(CopyWarning);
                 (await RestoreWarnings.ReadAsync(server, cancellation)).ForEach(CopyWarning);
                 await server.ScalarAsync(RestoreWarnings.DisableSubscriptions, cancellation);
+                if (DeactivatesJobs && await CronJobs.DeactivateAsync(socket, settings, cancellation) is { } jobs)
+                    CopyWarning(jobs);
             }
             return await RunPostBootstrapAsync(socket, cancellation)
                 ?? (configuration.Write(new ConfiguredRole.Primary(), control.MajorVersion) as ConfigurationWrite.Refused)?.Reason;

@@ -39,6 +39,35 @@ public sealed class HostProgramTests
     });
 
     [Fact]
+    public Task Only_the_cluster_that_replaces_the_original_keeps_its_pg_cron_jobs() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode staging, SetupNode rebuilt) = (cluster["a"], cluster["staging"], cluster["new"]);
+        string repository = Path.Combine(cluster.Root, "repository");
+        const string Active = "SELECT count(*) FROM cron.job WHERE active";
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await a.SqlAsync("CREATE DATABASE app");
+        await cluster.MustAsync("edit-config", "--force", "-c", a.File, "-p", "shared_preload_libraries=pg_cron",
+            "-p", "cron.database_name=app", "-p", "cron.use_background_workers=on", "-p", "cron.max_running_jobs=4");
+        await cluster.MustAsync("restart", "--rolling", "--pending", "--force", "-c", a.File);
+        await InAppAsync(a, "CREATE EXTENSION pg_cron; CREATE TABLE runs (port text)");
+        // This job runs whenever the scheduler starts.
+        await InAppAsync(a, "SELECT cron.schedule('@reboot', $$INSERT INTO runs VALUES (current_setting('port'))$$)");
+        await cluster.SetUpAsync(a, "--repo", repository);
+        await a.CrashAsync();
+
+        Printed copied = await cluster.MustAsync(
+            ["init", "staging", "--from-repo", repository, "--from-cluster", "main", .. staging.Options]);
+        await cluster.MustAsync(["init", "main", "--from-repo", repository, .. rebuilt.Options]);
+
+        await Wait.UntilAsync("the job in the rebuilt cluster",
+            async () => await InAppAsync(rebuilt, $"SELECT count(*) FROM runs WHERE port = '{rebuilt.Port}'") != "0");
+        Assert.Equal("0", await InAppAsync(staging, $"SELECT count(*) FROM runs WHERE port = '{staging.Port}'"));
+        Assert.Equal("0", await InAppAsync(staging, Active));
+        await InAppAsync(staging, Regex.Match(copied.Error, @"UPDATE cron\.job .*\)").Value);
+        Assert.Equal("1", await InAppAsync(staging, Active));
+    });
+
+    [Fact]
     public Task List_names_the_restart_after_a_minor_update() => SetupCluster.RunAsync(async cluster =>
     {
         string programs = cluster.PostgresBinaries = Directory.CreateDirectory(Path.Combine(cluster.Root, "bin")).FullName;
