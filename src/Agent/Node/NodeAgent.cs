@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Jobs;
+using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
@@ -233,6 +234,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             ?? ConfigurationLockout.WhyRefused(node, configJson, before)
             ?? UserCommands.WhyRefused(node, configJson, before.Settings)
             ?? Backups.Repositories.WhyRefused(DynamicConfiguration.ReadAccepted(configJson).Backup.Repository)
+            ?? await ProxyTrust.WhyRefusedAsync(configJson, before, cancellation)
             ?? await ParameterCheck.WhyRefusedAsync(node, configJson, before, cancellation);
     }
 

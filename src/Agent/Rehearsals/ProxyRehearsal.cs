@@ -1,18 +1,27 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Poolers;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Agent.Rehearsals;
 
-/// <summary>Every voter tries its login at the poolers. The leader also checks what each proxy really runs.</summary>
+/// <summary>
+/// Every member checks that its pg_hba.conf trusts no proxy, and every voter tries its login at the poolers. The leader also
+/// checks what each proxy really runs.
+/// </summary>
 internal static class ProxyRehearsal
 {
     public static async Task<IEnumerable<RehearsalFailure?>> RunAsync(
-        PoolerKeeper poolers, NodeConfiguration node, ClusterState state, CancellationToken cancellation)
+        PoolerKeeper poolers, NodeConfiguration node, PostgresSettings settings, ClusterState state,
+        CancellationToken cancellation)
     {
-        if (state.IsNonVoter(node.Name)) return [];
+        string[] addresses = [.. (state.Proxies ?? []).Select(static proxy => proxy.Address)];
+        RehearsalFailure? trust = await ProxyTrust.FindAsync(settings, state, addresses, cancellation) is { } rule
+            ? new(ProblemCodes.ProxyTrusted, rule)
+            : null;
+        if (state.IsNonVoter(node.Name)) return [trust];
 
         Task<PoolerCheck[]> logins = poolers.CheckAsync();
         RehearsalFailure?[] found = [];
@@ -21,7 +30,7 @@ internal static class ProxyRehearsal
             TlsState? tls = new TlsDirectory(node.Raft.DataDirectory).Read();
             found = await Task.WhenAll(proxies.Select(proxy => CheckAsync(proxy, tls, state, cancellation)));
         }
-        return [.. found, .. (await logins).Select(Judge)];
+        return [trust, .. found, .. (await logins).Select(Judge)];
     }
 
     private static RehearsalFailure? Judge(PoolerCheck login) => login switch

@@ -104,7 +104,8 @@ internal sealed class RehearsalMonitor(
             programs.Start(cancellation => installed.RunAsync(settings, version, cancellation), programs.Finished is null ? 0 : null);
         if (state.Proxies != knownProxies) proxies.Reset();
         knownProxies = state.Proxies;
-        Continue(proxies, cancellation => ProxyRehearsal.RunAsync(poolers, configuration.Current, state, cancellation));
+        Continue(proxies, cancellation =>
+            ProxyRehearsal.RunAsync(poolers, configuration.Current, settings, state, cancellation));
         ImmutableArray<RehearsalFailure> results =
         [
             .. server.Results, .. logins.Results, .. LookAtRepository(settings, state, mayStart), .. files.Results,

@@ -1,5 +1,7 @@
+using System.Net;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
@@ -86,7 +88,25 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
             return (409, "A standby cluster cannot create the role of PgBouncer. Add --pgbouncer after the promotion.");
         if (known is null && state.Proxies?.Length >= ProxyRules.Capacity)
             return (409, $"The cluster has {ProxyRules.Capacity} proxies, which is the limit. Run 'patroni-raft proxy remove ADDRESS'.");
-        return await WhyNotAuthorizedAsync(known) is { } denied ? (403, denied) : null;
+        if (await WhyNotAuthorizedAsync(known) is { } denied) return (403, denied);
+        return await FindTrustAsync(state) is { } trust
+            ? (409, $"On {node.Configuration.Name}, {trust}. Then repeat the command.")
+            : null;
+    }
+
+    /// <summary>
+    /// Only <c>proxy setup</c> is refused. A running proxy must still follow the members, or its clients would lose the
+    /// primary.
+    /// </summary>
+    private async Task<string?> FindTrustAsync(ClusterState state)
+    {
+        // A request without ports only looks for the members, or removes the proxy.
+        if (request is not { Port: not 0, IsUnattended: false, Fingerprints: null }) return null;
+        // With NAT or several interfaces, the proxy's connections come from another address than its own.
+        string[] seen = context.Connection.RemoteIpAddress is { } peer && !IPAddress.IsLoopback(peer)
+            ? [$"{(peer.IsIPv4MappedToIPv6 ? peer.MapToIPv4() : peer)}"]
+            : [];
+        return await ProxyTrust.FindAsync(node.Postgres!, state, [request.Address, .. seen], context.RequestAborted);
     }
 
     private async Task<string?> WhyNotAuthorizedAsync(ProxyHost? known)

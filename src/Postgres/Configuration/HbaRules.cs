@@ -23,6 +23,11 @@ public sealed record HbaLogin(string User, string? Database, bool IsLocal, IPAdd
         + (IsLocal ? " over the unix socket" : Address is null ? "" : $" from {Address}");
 }
 
+/// <summary>A line of pg_hba.conf with the method <c>trust</c>.</summary>
+/// <param name="Text">The whole line.</param>
+/// <param name="Logins">Its fields for the connection type, the databases and the users.</param>
+public sealed record TrustRule(string Text, string Logins);
+
 /// <summary>
 /// Reads lines of pg_hba.conf as PostgreSQL does (manual, "The pg_hba.conf File"): the first line that matches decides, a line that cannot be read makes the
 /// whole file void. Says that somebody is locked out only when that is certain: included files, regular expressions, roles and host names may match anything.
@@ -45,6 +50,10 @@ public sealed class HbaRules
 
     /// <summary>The first line that lets people in by tokens (version 18), or null.</summary>
     internal string? TokenLine => lines.FirstOrDefault(static line => line.Method == "oauth")?.Text;
+
+    /// <summary>The address field of each <c>trust</c> line that admits only some hosts.</summary>
+    public IEnumerable<string> TrustedAddresses =>
+        lines.Where(static line => line.TrustsSomeHosts).Select(static line => line.Address!.Text);
 
     /// <summary>Reads lines.</summary>
     /// <param name="text">The lines; one entry may hold several.</param>
@@ -105,6 +114,29 @@ public sealed class HbaRules
         lines.Select(line => (line.Method, Match: line.Covers(login))).FirstOrDefault(static line => line.Match != Match.No) is { Match: Match.Yes } first
             ? first.Method
             : null;
+
+    /// <summary>
+    /// The lines of <see cref="TrustedAddresses"/> that admit some login from an address, unless earlier lines take all
+    /// of those logins.
+    /// </summary>
+    /// <param name="address">Where the logins come from.</param>
+    /// <param name="names">The host names and keywords that stand for that address.</param>
+    public IEnumerable<TrustRule> TrustRulesFor(IPAddress address, IReadOnlySet<string> names)
+    {
+        foreach ((int index, Line line) in lines.Index())
+        {
+            if (!line.TrustsSomeHosts || !(line.Address!.Contains(address) || names.Contains(line.Address.Text))) continue;
+            Line[] earlier = [.. lines.Take(index).Where(other => other.Address?.Contains(address) == true)];
+            string[] types = line.Type == "host" ? ["hostssl", "hostnossl"] : [line.Type];
+            IEnumerable<bool> areTaken =
+                from type in types
+                from database in line.Databases
+                from user in line.Users
+                select earlier.Any(other => other.Takes(type, database, user));
+            if (areTaken.Contains(false))
+                yield return new(line.Text, $"{line.Type} {string.Join(',', line.Databases)} {string.Join(',', line.Users)}");
+        }
+    }
 
     /// <summary>Whether some line may let replication in from another machine.</summary>
     /// <param name="user">Who replicates.</param>
@@ -182,6 +214,7 @@ public sealed class HbaRules
             if (fields.Count < 4) return (null, "the address is missing");
             (address, string? wrong) = HbaAddress.Parse(fields[3][0], fields.Count > 4 ? fields[4][0].Text : null);
             if (address is null) return (null, wrong);
+            address = address with { Text = fields[3][0].Text };
             next = address.HasMaskField ? 5 : 4;
         }
         if (fields.Count <= next) return (null, "the authentication method is missing");
@@ -209,10 +242,23 @@ public sealed class HbaRules
         // Quotes do not make a regular expression a name.
         internal bool IsPattern => Text.StartsWith('/');
         internal bool Begins(char mark) => !IsQuoted && Text.Length > 1 && Text[0] == mark;
+
+        public override string ToString() => IsQuoted ? $"\"{Text.Replace("\"", "\"\"", StringComparison.Ordinal)}\"" : Text;
     }
 
     private sealed record Line(string Text, string Type, ImmutableArray<Token> Databases, ImmutableArray<Token> Users, HbaAddress? Address, string Method)
     {
+        internal bool TrustsSomeHosts => Method == "trust" && Address is { IsAnywhere: false }
+            && (Address.Network is null || Address.Bits.Any(static bits => bits != 0));
+
+        /// <summary>
+        /// Whether this line certainly matches every login that these values of another line match, apart from the
+        /// address.
+        /// </summary>
+        internal bool Takes(string type, Token database, Token user) => (Type == "host" || Type == type)
+            && Databases.Any(own => own == database || (own.Is("all") && !database.Is("replication")))
+            && Users.Any(own => own == user || own.Is("all"));
+
         internal Match Covers(HbaLogin login)
         {
             if (Method == "include") return Match.Maybe;
@@ -261,6 +307,10 @@ public sealed class HbaRules
     /// <summary>The address of a line: a network, a word or name of which only PostgreSQL knows what it covers, or anywhere.</summary>
     private sealed record HbaAddress(IPAddress? Network, byte[] Bits, bool IsAnywhere, bool HasMaskField)
     {
+        internal string Text { get; init; } = "";
+
+        internal bool Contains(IPAddress address) => IsAnywhere || (Network is not null && Contains(Network, Bits, address));
+
         internal static (HbaAddress?, string?) Parse(Token token, string? following)
         {
             if (token.Is("all")) return (new(null, [], true, false), null);

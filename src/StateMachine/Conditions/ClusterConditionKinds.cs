@@ -137,6 +137,9 @@ internal static class ClusterConditionKinds
         new("proxy.outdated", Severity.Warning, Rank.Unreachable, Copies.Trusted, HiddenBy.Nothing,
             "A proxy lacks a member or a CA, so its clients could lose the primary.",
             "Repeat `patroni-raft proxy setup` on that host. See [proxy.md](proxy.md)."),
+        new("proxy.trusted", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
+            "A `trust` rule matches the address of a proxy, so all clients of that proxy log in without a password.",
+            "Change `pg_hba` as the message says. See [With a proxy](settings.md#with-a-proxy)."),
         new("quorum.lost", Severity.Critical, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "The node has had no Raft leader for 5 s, or the primary could not renew its lease. Such a primary "
                 + "restarts read-only after `retry_timeout`.",

@@ -196,6 +196,8 @@ public static class ProblemCodes
     public const string MixedCertificates = "certificate.mixed";
     /// <summary>A proxy lacks a member or a CA.</summary>
     public const string ProxyOutdated = "proxy.outdated";
+    /// <summary>A <c>trust</c> rule of pg_hba.conf matches a proxy.</summary>
+    public const string ProxyTrusted = "proxy.trusted";
     /// <summary>PgBouncer does not accept the agent as an administrator.</summary>
     public const string PoolerLogin = "pooler.login";
     /// <summary>The primary cannot apply a new <c>synchronous_standby_names</c>.</summary>

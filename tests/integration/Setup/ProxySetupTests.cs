@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Patroni.Raft.IntegrationTests.Backups;
 using Xunit;
 
@@ -9,6 +10,9 @@ namespace Patroni.Raft.IntegrationTests.Setup;
 /// <summary>docs/proxy.md with real HAProxy and PgBouncer. The walk through the manual covers the systemd units.</summary>
 public sealed class ProxySetupTests
 {
+    /// <summary>The members listen on this address, so the proxy's connections come from it.</summary>
+    private const string Trust = "'host all \"local report\" 127.0.0.1/32 trust'";
+
     [Fact]
     public Task Proxy_follows_members_leaders_and_the_CA() => SetupCluster.RunAsync(async cluster =>
     {
@@ -74,6 +78,7 @@ public sealed class ProxySetupTests
         string token = await cluster.TokenAsync(member, "--uses", "1"), own = $"{proxy.Directory}/main.cfg";
         Assert.Contains("listen main-primary", (await proxy.TryAsync([token, "--print", .. proxy.Options])).Output);
         Assert.False(Directory.Exists(proxy.Directory));
+        await CheckTrustRuleAsync(cluster, proxy, member, token);
 
         using (var other = new TcpListener(IPAddress.Loopback, proxy.PoolerPort))
         {
@@ -89,6 +94,7 @@ public sealed class ProxySetupTests
         File.Delete(own);
 
         await proxy.SetUpAsync([token, .. proxy.Options]);
+        await cluster.RefusedAsync("without a password", "edit-config", "--force", "-c", member.File, "--set", Rules(Trust));
         string stored = string.Concat(Directory.GetFiles(proxy.Directory).Order().Select(File.ReadAllText));
         Assert.DoesNotContain(member.Configuration.Raft.Password!, stored);
         Assert.DoesNotContain(member.Configuration.Postgresql!.Superuser.Password!, stored);
@@ -98,6 +104,27 @@ public sealed class ProxySetupTests
         string password = (string)JsonNode.Parse(await File.ReadAllTextAsync($"{proxy.Directory}/main.proxy.json"))!["token"]!;
         foreach (string secret in new[] { token, password }) await cluster.RefusedAsync("token", ["join", secret, .. cluster["c"].Options]);
     }
+
+    /// <summary>The rules stay, so the later steps show that the advice works.</summary>
+    private static async Task CheckTrustRuleAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode member, string token)
+    {
+        await cluster.SetAsync(member, Rules(Trust));
+        await AwaitRulesAsync(1);
+
+        Printed refused = await proxy.TryAsync([token, .. proxy.Options]);
+
+        Assert.True(refused.ExitCode == 1 && !Directory.Exists(proxy.Directory), $"{refused}");
+        string advice = Regex.Match(refused.Error, "put '([^']+)' before it").Groups[1].Value;
+        await cluster.SetAsync(member, Rules($"'{advice}', {Trust}"));
+        await AwaitRulesAsync(2);
+
+        Task AwaitRulesAsync(int count) => Wait.UntilAsync("the new rules", async () => await member.SqlAsync(
+            "SELECT count(*) FROM pg_hba_file_rules WHERE 'local report' = ANY (user_name)") == $"{count}");
+    }
+
+    private static string Rules(string first) =>
+        $"postgresql.pg_hba=[{first}, local all all peer, host all all all scram-sha-256, "
+        + "host replication replicator all scram-sha-256]";
 
     /// <summary>pg_dump empties the search_path of its session.</summary>
     private static async Task CheckDumpAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode member)

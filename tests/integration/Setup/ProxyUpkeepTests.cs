@@ -34,6 +34,27 @@ public sealed class ProxyUpkeepTests
     });
 
     [Fact]
+    public Task Trust_rule_in_the_file_of_a_node_is_reported_and_stops_no_update() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        using var proxy = new ProxyMachine(cluster);
+        await InitAsync(cluster, proxy, a);
+
+        a.Edit("""
+            {"postgresql": {"pg_hba": [
+              "host all report samehost trust", "local all all peer", "host all,replication all all scram-sha-256"]}}
+            """);
+        await cluster.MustAsync("reload", "main", "--force", "-c", a.File);
+
+        await Wait.UntilAsync("the problem", async () => (await a.GetAsync("/cluster")).Body.Contains("proxy.trusted"));
+        await a.SqlAsync("DROP SCHEMA patroni_raft CASCADE");
+        await UpdateAsync(proxy);
+        await cluster.MustAsync("proxy", "remove", ProxyMachine.Address, "-c", a.File);
+        await Wait.UntilAsync("the end of the problem",
+            async () => !(await a.GetAsync("/cluster")).Body.Contains("proxy.trusted"));
+    });
+
+    [Fact]
     public Task Update_changes_only_what_is_outdated_and_keeps_the_files_after_a_failure() => SetupCluster.RunAsync(async cluster =>
     {
         (SetupNode a, SetupNode b) = (cluster["a"], cluster["b"]);
