@@ -42,7 +42,8 @@ internal static class SitePromotion
             if ((site is not null || token is null) && PromotionRules.WhatIsLost(site is null ? null : Facts(site), token is not null) is { } loss)
             {
                 // Who gives a token wants to lose nothing; --force then only means that nothing is asked.
-                if (!force || token is not null) throw new CliException($"{loss.Sentence}. {loss.Advice}. Nothing was changed.");
+                if (!force || token is not null || loss.IsSplitBrain)
+                    throw new CliException($"{loss.Sentence}. {loss.Advice}. Nothing was changed.");
                 terminal.Error.WriteLine($"Warning: {loss.Sentence}. Promoting anyway because of --force.");
             }
 

@@ -10,7 +10,9 @@ namespace Patroni.Raft.StateMachine.Operations;
 
 /// <summary>The parameters of a standby cluster's promotion.</summary>
 /// <param name="Token">The token of the demoted cluster, whose WAL must arrive first; null to promote at once.</param>
-/// <param name="Force">Promote although a remote server does not answer. Without a token, also if one accepts writes or has more WAL.</param>
+/// <param name="Force">
+/// Promote although a remote server does not answer. Without a token, also if a read-only one has more WAL.
+/// </param>
 /// <param name="Timeout">How long each step may take, in seconds; null for 300 s without progress.</param>
 public sealed record PromotionParameters(string? Token = null, bool Force = false, double? Timeout = null)
 {
@@ -59,7 +61,8 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         }
         // With a token, the leader checks the remote primary again right before the promotion.
         PromotionRisk? risk = token is not null && input.Site is null ? null : PromotionRules.WhatIsLost(input.Site, token is not null);
-        if (risk is not null && (token is not null || !parameters.Force)) return NotReady($"{risk}. Nothing was changed");
+        if (risk is not null && (token is not null || !parameters.Force || risk.IsSplitBrain))
+            return NotReady($"{risk}. Nothing was changed");
         risk ??= PromotionRules.OfSilence(input.Site?.Silence);
         if (risk is not null && !parameters.Force) return NotReady($"{risk}. Nothing was changed");
         var step = new OperationStep(Promote, Milliseconds(parameters.Timeout)) { Node = leader };

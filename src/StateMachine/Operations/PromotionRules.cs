@@ -26,6 +26,9 @@ public sealed record SiteFacts(string Leader, ulong SystemIdentifier, TimelineId
 /// <param name="Advice">The next step.</param>
 public sealed record PromotionRisk(string Sentence, string Advice)
 {
+    /// <summary>Whether a promotion would certainly leave two primaries. <c>--force</c> does not accept that.</summary>
+    public bool IsSplitBrain { get; init; }
+
     /// <inheritdoc/>
     public override string ToString() => $"{Sentence}. {Advice}";
 }
@@ -68,7 +71,9 @@ public static class PromotionRules
         if (site.HasDiverged && !hasToken)
         {
             return new($"This cluster has diverged from {remote.Address}, and lacks every commit that the remote cluster has made since",
-                "To keep the remote cluster's data, run 'patroni-raft dr rebuild' here. To keep this cluster's data, demote the remote cluster and use --force");
+                "To keep the remote cluster's data, run 'patroni-raft dr rebuild' here. "
+                    + "To keep this cluster's data, demote the remote cluster and use --force")
+            { IsSplitBrain = remote.IsWritable };
         }
         long behind = Lsn.Lag(site.Received, remote.Position);
         if (remote.IsWritable)
@@ -77,8 +82,10 @@ public static class PromotionRules
                 + $"and loses {behind} bytes of WAL and all later writes on that server",
                 hasToken
                     ? "The demotion that produced this token was undone. Run demote-cluster again and pass the new token. "
-                        + "Alternatively, use --force without --token and stop the remote primary"
-                    : "Run demote-cluster on the remote cluster and pass its token with --token. Alternatively, use --force and stop the remote primary");
+                        + "Alternatively, stop the remote primary, and promote without --token"
+                    : "Run demote-cluster on the remote cluster and pass its token with --token. "
+                        + "Alternatively, stop the remote primary first")
+            { IsSplitBrain = true };
         }
         return behind > 0 && !hasToken
             ? new($"{remote.Address} has {behind} bytes of WAL that this cluster has not received",

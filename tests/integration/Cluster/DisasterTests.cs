@@ -25,6 +25,9 @@ public sealed partial class DisasterTests
     {
         await second.ReceivesAsync(first);
         TestNode old = await first.PrimaryAsync(), live = second.DataNodes[0];
+        Printed refused = await second.CommandAsync("promote-cluster", "--force");
+        Assert.Contains("still accepts writes", refused.Error, StringComparison.Ordinal);
+        Assert.True(await live.SqlAsync<bool>("SELECT pg_is_in_recovery()"));
         foreach (TestNode node in first.Nodes) node.Crash();
         await SucceedsAsync(second, "promote-cluster", "--force");
         await live.SqlAsync("CREATE TABLE since AS SELECT generate_series(1, 1000) AS i");

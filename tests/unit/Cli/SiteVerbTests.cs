@@ -30,7 +30,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
             + $"\"position\": \"{position}\"";
 
     [Fact]
-    public async Task A_cluster_whose_other_site_still_writes_is_promoted_only_by_force()
+    public async Task A_cluster_whose_other_site_still_writes_is_not_promoted_even_by_force()
     {
         Site("0/4000060", Far(true, "0/4000160"));
         var (code, _, error) = await api.RunAsync("promote-cluster lab", "y\n");
@@ -40,9 +40,9 @@ public sealed class SiteVerbTests : IAsyncLifetime
                 + "and all later writes on that server. Run demote-cluster on the remote cluster", error);
         Assert.Empty(api.Requests);
         (code, _, error) = await api.RunAsync("promote-cluster lab --force");
-        Assert.Equal(0, code);
-        Assert.StartsWith("Warning: The remote primary far:5432 still accepts writes", error);
-        Assert.Equal("""PATCH /config {"standby_cluster":null}""", Assert.Single(api.Requests));
+        Assert.Equal(1, code);
+        Assert.StartsWith("Error: The remote primary far:5432 still accepts writes", error);
+        Assert.Empty(api.Requests);
     }
 
     /// <summary>A primary of another system is nobody's other site, and one that is gone cannot be asked.</summary>

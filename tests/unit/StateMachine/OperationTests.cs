@@ -281,6 +281,27 @@ public sealed class OperationTests
     }
 
     [Theory]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    public void Force_accepts_lost_WAL_but_no_remote_primary_that_writes(bool isWritable, bool hasDiverged)
+    {
+        TestCluster cluster = Cluster();
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"far"}}""", 0));
+        var site = new SiteFacts("a", TestCluster.SystemIdentifier, new(1), new(0x1078))
+        {
+            Remote = ("far:5432", new(0x2000), isWritable),
+            HasDiverged = hasDiverged,
+        };
+
+        Command? start = OperationRules.Start("promote-cluster", """{"force":true}""",
+            new(cluster.State, cluster.NowMs) { Site = site }).Command;
+
+        Assert.Equal(isWritable, start is null);
+    }
+
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Remote_server_that_does_not_answer_needs_force_even_with_a_token(bool force)
