@@ -27,11 +27,22 @@ internal static class Profile
         const int UsualWorkers = 8, OtherWorkers = 4;
         // The number of workers must agree between the members, so the first node decides it.
         int workers = Environment.ProcessorCount + OtherWorkers;
-        // The session of a lost client host ends after two minutes, which frees its locks. Linux waits two hours.
-        SettingMap settings = Map(("auto_tune", Flag(true))).Merge(Parameters(
-            ("tcp_keepalives_idle", Number(60)), ("tcp_keepalives_interval", Number(10)), ("tcp_keepalives_count", Number(6))));
+        SettingMap settings = Map(("auto_tune", Flag(true))).Merge(Keepalives).Merge(StandbyQueries);
         return workers > UsualWorkers ? settings.Merge(Parameters(("max_worker_processes", Number(workers)))) : settings;
     }
+
+    /// <summary>Ends the session of a lost client host after two minutes, which frees its locks. Linux waits two hours.</summary>
+    private static SettingMap Keepalives => Parameters(
+        ("tcp_keepalives_idle", Number(60)), ("tcp_keepalives_interval", Number(10)), ("tcp_keepalives_count", Number(6)));
+
+    /// <summary>
+    /// Lets a dump finish on a standby. The feedback keeps vacuum from removing rows that the dump needs. It is sent every
+    /// second, because an idle standby holds back vacuum until its next message. The delay is for the lock with which vacuum
+    /// truncates a table, and stays short, because a failover must replay the WAL that has waited.
+    /// </summary>
+    private static SettingMap StandbyQueries => Parameters(
+        ("hot_standby_feedback", Text("on")), ("wal_receiver_status_interval", Text("1s")),
+        ("max_standby_streaming_delay", Text("60s")));
 
     private static SettingMap Parameters(params (string, SettingValue)[] parameters) =>
         Map(("postgresql", Map(("parameters", Map(parameters)))));

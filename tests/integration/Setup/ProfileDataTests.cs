@@ -1,4 +1,6 @@
+using System.Data;
 using System.Text.Json.Nodes;
+using Npgsql;
 using Patroni.Raft.IntegrationTests.Backups;
 using Xunit;
 
@@ -24,9 +26,40 @@ public sealed class ProfileDataTests
         await cluster.MustAsync(["join", token, .. b.Options]);
         await b.IsQuorumStandbyAsync();
 
+        await CheckStandbyQueryAsync(a, b);
         await CheckUnloggedTablesAsync(cluster, a, b);
         await CheckSubscriptionAsync(cluster, b, a);
     });
+
+    /// <summary>
+    /// The transaction is that of pg_dump. Replay passes the vacuum without a conflict, so its length does not matter.
+    /// </summary>
+    private static async Task CheckStandbyQueryAsync(SetupNode primary, SetupNode standby)
+    {
+        await primary.SqlAsync("CREATE TABLE counters AS SELECT 0 AS hits FROM generate_series(1, 100)");
+        await AwaitReplayAsync();
+        await Wait.UntilAsync("the standby's feedback",
+            async () => await primary.SqlAsync("SELECT count(xmin) FROM pg_replication_slots") == "1");
+        await using var dump = new NpgsqlConnection(
+            $"Host={standby.Address};Port={standby.Port};Pooling=false;Username=postgres;Password={PasswordOf(standby)}");
+        await dump.OpenAsync();
+        await using NpgsqlTransaction snapshot = await dump.BeginTransactionAsync(IsolationLevel.RepeatableRead);
+        await using var read = new NpgsqlCommand("SELECT sum(hits) FROM counters", dump);
+        Assert.Equal(0L, await read.ExecuteScalarAsync());
+
+        await primary.SqlAsync("UPDATE counters SET hits = hits + 1");
+        await primary.SqlAsync("VACUUM counters");
+        await AwaitReplayAsync();
+
+        Assert.Equal(0L, await read.ExecuteScalarAsync());
+
+        async Task AwaitReplayAsync()
+        {
+            string? end = await primary.SqlAsync("SELECT pg_logical_emit_message(true, 'test', '')::text");
+            await Wait.UntilAsync("the replay",
+                async () => await standby.SqlAsync($"SELECT pg_last_wal_replay_lsn() >= '{end}'") == "True");
+        }
+    }
 
     private static async Task CheckUnloggedTablesAsync(SetupCluster cluster, SetupNode primary, SetupNode standby)
     {
@@ -38,7 +71,7 @@ public sealed class ProfileDataTests
         foreach (string[] plan in plans)
         {
             Printed printed = await cluster.MustAsync([.. plan, "-c", primary.File]);
-            Assert.Contains("unlogged tables: \"The Shop\".public.cache.", printed.Output + printed.Error, StringComparison.Ordinal);
+            Assert.Contains("unlogged tables: \"The Shop\".public.cache.", printed.Output + printed.Error);
         }
         Assert.Equal("0", await InShopAsync(standby, "SELECT count(*) FROM cache"));
         await primary.IsQuorumStandbyAsync();
@@ -54,8 +87,9 @@ public sealed class ProfileDataTests
         await InShopAsync(primary, $"CREATE SUBSCRIPTION \"My Feed\" CONNECTION '{ConnectionString(primary)}' PUBLICATION feed "
             + "WITH (create_slot = false, slot_name = feed, copy_data = false)");
 
-        JsonNode altered = await Wait.ForAsync("the event", async () => (await standby.GetAsync("/events")).Json!["events"]!.AsArray()
-            .Select(static record => record!["event"]!).SingleOrDefault(static one => (string?)one["type"] == "subscription_altered"));
+        JsonNode altered = await Wait.ForAsync("the event", async () =>
+            (await standby.GetAsync("/events")).Json!["events"]!.AsArray().Select(static record => record!["event"]!)
+                .SingleOrDefault(static one => (string?)one["type"] == "subscription_altered"));
         Assert.Equal(("\"The Shop\"", "\"My Feed\""), ((string?)altered["database"], (string?)altered["subscription"]));
 
         await standby.StopAsync();
@@ -63,13 +97,15 @@ public sealed class ProfileDataTests
             "SET synchronous_commit = local; INSERT INTO sent VALUES (1) RETURNING pg_current_wal_insert_lsn()::text");
         await Wait.UntilAsync("the worker to wait for the standby", async () => await primary.SqlAsync(
             "SELECT wait_event FROM pg_stat_activity WHERE pid IN (SELECT pid FROM pg_stat_subscription)") == "SyncRep");
-        Assert.Equal("True",
-            await primary.SqlAsync($"SELECT confirmed_flush_lsn <= '{before}' FROM pg_replication_slots WHERE slot_name = 'feed'"));
+        Assert.Equal("True", await primary.SqlAsync(
+            $"SELECT confirmed_flush_lsn <= '{before}' FROM pg_replication_slots WHERE slot_name = 'feed'"));
     }
 
     private static string ConnectionString(SetupNode node) =>
-        $"host={node.Address} port={node.Port} dbname=postgres user=postgres password={node.Configuration.Postgresql!.Superuser.Password}";
+        $"host={node.Address} port={node.Port} dbname=postgres user=postgres password={PasswordOf(node)}";
 
     private static Task<string?> InShopAsync(SetupNode node, string sql) =>
-        node.SqlAsync(sql, $"Database={Shop};Username=postgres;Password={node.Configuration.Postgresql!.Superuser.Password}");
+        node.SqlAsync(sql, $"Database={Shop};Username=postgres;Password={PasswordOf(node)}");
+
+    private static string? PasswordOf(SetupNode node) => node.Configuration.Postgresql!.Superuser.Password;
 }
