@@ -11,14 +11,19 @@ public static class DefaultReplication
     /// <summary>The key that chooses the mode.</summary>
     public const string ModeKey = "synchronous_mode";
 
-    private const string StrictKey = "synchronous_mode_strict", NamesParameter = "synchronous_standby_names";
+    private const string NamesParameter = "synchronous_standby_names";
+
+    /// <summary>The keys of the profile that come with the default mode of a file.</summary>
+    private static readonly string[] KeysOfFile = ["synchronous_mode_strict", "manage_subscriptions"];
 
     private static readonly string[] ParameterSections =
         ["parameters", "parameters_primary", "parameters_replica", "base_parameters"];
 
     /// <summary>The replication of <c>init</c> and of the sandbox.</summary>
-    public static SettingMap Profile { get; } = SettingJson.ParseObject(
-        """{"synchronous_mode": "quorum", "synchronous_mode_strict": "auto", "synchronous_cross_site": "prefer_remote"}""", [])!;
+    public static SettingMap Profile { get; } = SettingJson.ParseObject("""
+        {"synchronous_mode": "quorum", "synchronous_mode_strict": "auto", "synchronous_cross_site": "prefer_remote",
+         "manage_subscriptions": true}
+        """, [])!;
 
     /// <summary>Whether a node's file or a dynamic configuration says how commits are confirmed.</summary>
     public static bool IsChosen(SettingMap settings) => settings[ModeKey] is not null
@@ -36,7 +41,9 @@ public static class DefaultReplication
         SettingMap written = file.Section("bootstrap.dcs");
         if (IsChosen(written) || IsChosen(file.Without(ModeKey))) return written;
         written = written.With(ModeKey, new SettingScalar("true", SettingScalarKind.Boolean));
-        return featureLevel < FeatureLevels.ProfileLevel ? written : written.With(StrictKey, written[StrictKey] ?? Profile[StrictKey]!);
+        return featureLevel < FeatureLevels.ProfileLevel
+            ? written
+            : KeysOfFile.Aggregate(written, static (settings, key) => settings.With(key, settings[key] ?? Profile[key]!));
     }
 
     /// <summary>The settings of a cluster that is made from another, with exactly the replication of that source.</summary>

@@ -77,7 +77,8 @@ public sealed class DefaultProfileTests
                 [$"host={host} port={node.Port} user=admin dbname=postgres", "-Xwc", "SELECT 1"]);
             Assert.Matches("Peer authentication failed|no password supplied", stranger.Error);
         }
-        Assert.Equal("""{"synchronous_mode":true,"synchronous_mode_strict":"auto"}""", (await node.GetAsync("/config")).Json!.ToJsonString());
+        Assert.Equal("""{"synchronous_mode":true,"synchronous_mode_strict":"auto","manage_subscriptions":true}""",
+            (await node.GetAsync("/config")).Json!.ToJsonString());
         await node.SqlAsync("CREATE TABLE t ()");
     });
 
