@@ -85,11 +85,11 @@ public static class ProxyTrust
     /// </summary>
     private static async Task<bool> MayMatchAsync(
         string name, IPAddress source, bool isOnMember, CancellationToken cancellation) => name switch
-    {
-        "samehost" => isOnMember,
-        "samenet" or ['.', ..] => true,
-        _ => !name.Contains('/') && (await ResolveAsync([name], cancellation)).Contains(source),
-    };
+        {
+            "samehost" => isOnMember,
+            "samenet" or ['.', ..] => true,
+            _ => !name.Contains('/') && (await ResolveAsync([name], cancellation)).Contains(source),
+        };
 
     private static async Task<IPAddress[]> ResolveAsync(IEnumerable<string> hosts, CancellationToken cancellation) =>
     [
