@@ -25,8 +25,13 @@ public sealed class ExitAlarm(Action exited) : IDisposable
             // No thread can be started, as at the process limit of a container.
             return;
         }
-        if (watch is null) exited();
-        else _ = watch.Exited.ContinueWith(_ => exited(), TaskScheduler.Default);
+        if (watch is not { } opened)
+        {
+            exited();
+            return;
+        }
+        // A watch that was disposed can still see the exit of its process.
+        _ = opened.Exited.ContinueWith(_ => { if (Volatile.Read(ref watch) == opened) exited(); }, TaskScheduler.Default);
     }
 
     /// <inheritdoc/>
