@@ -55,7 +55,11 @@ internal static class ConfigEndpoints
             return;
         }
         SetVersion(context, view.State.Config.Version);
-        await Reply.Json(context, 200, await api.Access.IsProvenAsync(context) ? view.Config : view.MaskedConfig);
+        byte[] body = await api.Access.IsProvenAsync(context) ? view.Config : view.MaskedConfig;
+        // During a rolling upgrade, a member may not know the mask. It must refuse a write that is based on this answer.
+        if (view.State.FeatureLevel < FeatureLevels.ProfileLevel && !body.AsSpan().SequenceEqual(view.Config))
+            context.Response.Headers.ETag = "\"masked\"";
+        await Reply.Json(context, 200, body);
     }
 
     /// <summary>

@@ -128,6 +128,21 @@ public sealed class MaskTests
     }
 
     [Fact]
+    public async Task Masked_answer_permits_no_conditional_write_during_a_rolling_upgrade()
+    {
+        await using ApiFixture api = await StartAsync(WithLogin);
+        async Task<int> WriteAsync()
+        {
+            using HttpResponseMessage read = await api.Client.GetAsync("/config");
+            return (await api.SendAsync("PATCH", "/config", "{}", Login, ("If-Match", read.Headers.ETag!.Tag))).Status;
+        }
+
+        Assert.Equal(412, await WriteAsync());
+        api.Node.Cluster.Upgraded();
+        Assert.Equal(200, await WriteAsync());
+    }
+
+    [Fact]
     public void File_of_a_new_cluster_with_a_mask_is_refused()
     {
         using var files = new ConfigurationFixture();
