@@ -269,6 +269,8 @@ public sealed partial class ActionExecutor(
     private async Task<ActionOutcome> RepointAsync(FollowAction follow, ActionContext context, CancellationToken cancellation)
     {
         Note(follow.Mark, context);
+        // A failure is no obstacle, because the replay may wait for no transaction.
+        if (follow.EndsTransactions) await instance.Commands.EndTransactionsAsync(cancellation);
         return await (follow.Upstream is null ? DetachAsync(context, cancellation) : FollowAsync(follow.Upstream, context, cancellation));
     }
 

@@ -30,16 +30,23 @@ public sealed class InstanceCommands(PostgresSettings settings, StatusReader? st
     private static readonly TimeSpan ObstacleLook = TimeSpan.FromMilliseconds(500);
     private readonly LocalServer server = LocalServer.Of(settings, null);
 
+    private const string EndTransactions = """
+        SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a
+        WHERE a.backend_type = 'client backend' AND a.application_name <> 'Patroni.Raft' AND (a.xact_start IS NOT NULL OR a.backend_xmin IS NOT NULL)
+        """;
+
     /// <summary>
     /// A promotion first replays all WAL, and with <c>max_standby_streaming_delay = -1</c> replay waits for conflicting queries without a limit. PostgreSQL
     /// does not say which queries those are, so every open transaction is ended while replay waits for one.
     /// </summary>
-    private const string EndConflictingSessions = """
-        SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a
-        WHERE a.backend_type = 'client backend' AND a.application_name <> 'Patroni.Raft' AND (a.xact_start IS NOT NULL OR a.backend_xmin IS NOT NULL)
+    private const string EndConflictingSessions = $"""
+        {EndTransactions}
           AND EXISTS (SELECT FROM pg_catalog.pg_stat_activity s WHERE s.backend_type = 'startup'
             AND (s.wait_event_type IN ('Lock', 'BufferPin') OR s.wait_event LIKE 'RecoveryConflict%'))
         """;
+
+    /// <summary>Ends the clients' open transactions on a standby, so that none of them delays the replay.</summary>
+    public Task<CommandResult> EndTransactionsAsync(CancellationToken cancellation) => RunAsync(EndTransactions, cancellation);
 
     /// <summary>
     /// CHECKPOINT: before a planned stop, so that the shutdown checkpoint is short; after a promotion, so that others can rewind.

@@ -84,6 +84,8 @@ public sealed record FollowAction(NodeName? Upstream) : NodeAction
     public FollowMark? Mark { get; init; }
     /// <summary>Whether it goes on as it is, and only waits no more before it applies a commit.</summary>
     public bool EndsDelay { get; init; }
+    /// <summary>Whether open transactions are ended first. A replay that waits for one starts no WAL receiver.</summary>
+    public bool EndsTransactions { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Follow;
 }

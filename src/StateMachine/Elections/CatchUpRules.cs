@@ -51,7 +51,7 @@ internal static class CatchUpRules
             ? Progresses(view) && !RetryRules.FailedHere(view, ActionKind.Follow)
             : last is null && isBehind && IsNear(view, standby);
         if (standby.Upstream is null && begins)
-            return Decision.Do(NodeRule.LeaderCatchUp, reason, new RunAction(new FollowAction(source.Node)));
+            return Decision.Do(NodeRule.LeaderCatchUp, reason, new RunAction(new FollowAction(source.Node) { EndsTransactions = isRequired }));
         if (standby.Upstream != source.Node || last is { Succeeded: false }) return null;
         return isBehind && (isRequired ? Progresses(view) : view.NowMs - last?.EndedMs < LimitMs)
             ? Decision.Wait(NodeRule.LeaderCatchUp, reason)

@@ -51,8 +51,11 @@ public static class CollationRules
     public static bool DiffersFromPrimary(ClusterState state, NodeName node)
     {
         if (state.FeatureLevel < FeatureLevels.ProfileLevel) return false;
-        // The primary of a standby cluster is no member, so only the catalog tells its versions.
-        return state.IsStandbyCluster ? HasMismatch(state, node) : Difference(state, node, LibrariesOf(state, node)) is not null;
+        if (!state.IsStandbyCluster) return Difference(state, node, LibrariesOf(state, node)) is not null;
+        // The primary of a standby cluster is no member, so only the catalog tells its versions, from PostgreSQL 15 on.
+        // If no member has those versions, they may merely be outdated.
+        return HasMismatch(state, node) && state.Members.Values.Any(other => other.Report.ServerVersion >= 150_000
+            && !LibrariesOf(state, other.Name).IsEmpty && !HasMismatch(state, other.Name));
     }
 
     /// <summary>The value of <see cref="MemberTags.Libraries"/>. It stays until a restarted agent has its first result.</summary>

@@ -1,3 +1,4 @@
+using Npgsql;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 
@@ -63,6 +64,16 @@ public sealed class CollationTests
                     .Where(static member => (string?)member!["role"] == "sync_standby")
                     .Select(static member => (string?)member!["name"]).SequenceEqual([node.Name]) == true);
             await SynchronousAsync(sound);
+
+            // A reader blocks the replay of the sound standby.
+            await cluster.ConfigureAsync("""{"postgresql": {"parameters": {"max_standby_streaming_delay": -1}}}""");
+            await primary.SqlAsync("CREATE TABLE report ()");
+            await Wait.UntilAsync("the table and the delay", () => sound.SqlAsync<bool>(
+                "SELECT to_regclass('report') IS NOT NULL AND current_setting('max_standby_streaming_delay') = '-1'"));
+            await using var reader = new NpgsqlConnection(sound.ConnectionString());
+            await reader.OpenAsync();
+            await using (var query = new NpgsqlCommand("BEGIN; TABLE report", reader)) await query.ExecuteNonQueryAsync();
+            await primary.SqlAsync("DROP TABLE report");
 
             // A stopped WAL sender leaves no WAL in the socket, which the standby could still read after the crash.
             int sender = await primary.SqlAsync<int>($"SELECT pid FROM pg_stat_replication WHERE application_name = '{sound.Name}'");
