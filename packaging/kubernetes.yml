@@ -23,7 +23,6 @@ data:
       dcs:
         synchronous_mode: quorum
         synchronous_mode_strict: auto
-        manage_subscriptions: true
         postgresql:
           use_pg_rewind: true
       initdb:

@@ -16,7 +16,6 @@ bootstrap:
   dcs:
     synchronous_mode: quorum
     synchronous_mode_strict: auto
-    manage_subscriptions: true
     postgresql:
       use_pg_rewind: true
   initdb:

@@ -13,9 +13,6 @@ public static class DefaultReplication
 
     private const string NamesParameter = "synchronous_standby_names";
 
-    /// <summary>The keys of the profile that come with the default mode of a file.</summary>
-    private static readonly string[] KeysOfFile = ["synchronous_mode_strict", "manage_subscriptions"];
-
     private static readonly string[] ParameterSections =
         ["parameters", "parameters_primary", "parameters_replica", "base_parameters"];
 
@@ -39,11 +36,13 @@ public static class DefaultReplication
     public static SettingMap ForFile(SettingMap file, int featureLevel = FeatureLevels.SupportedFeatureLevel)
     {
         SettingMap written = file.Section("bootstrap.dcs");
-        if (IsChosen(written) || IsChosen(file.Without(ModeKey))) return written;
-        written = written.With(ModeKey, new SettingScalar("true", SettingScalarKind.Boolean));
-        return featureLevel < FeatureLevels.ProfileLevel
-            ? written
-            : KeysOfFile.Aggregate(written, static (settings, key) => settings.With(key, settings[key] ?? Profile[key]!));
+        SettingMap WithDefault(SettingMap settings, string key) =>
+            featureLevel < FeatureLevels.ProfileLevel ? settings : settings.With(key, settings[key] ?? Profile[key]!);
+
+        if (!IsChosen(written) && !IsChosen(file.Without(ModeKey)))
+            written = WithDefault(written.With(ModeKey, new SettingScalar("true", SettingScalarKind.Boolean)), "synchronous_mode_strict");
+        bool isSynchronous = written[ModeKey] is { } mode && SettingReader.Boolean(mode) != false;
+        return isSynchronous ? WithDefault(written, "manage_subscriptions") : written;
     }
 
     /// <summary>The settings of a cluster that is made from another, with exactly the replication of that source.</summary>

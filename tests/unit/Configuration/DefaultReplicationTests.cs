@@ -22,6 +22,7 @@ public sealed class DefaultReplicationTests
         SettingMap file = Read($$"""{"bootstrap":{"dcs":{{dcs}} },"postgresql":{{postgresql}} }""");
         DynamicConfiguration first = DynamicConfiguration.Parse(DefaultReplication.ForFile(file)).Configuration!;
         Assert.Equal((mode, strictness), (first.SynchronousMode, first.SynchronousModeStrict));
+        Assert.Equal(mode != SynchronousMode.Off, first.Document["manage_subscriptions"] is not null);
     }
 
     [Theory]
