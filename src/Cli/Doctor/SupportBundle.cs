@@ -55,6 +55,12 @@ internal sealed class SupportBundle : IDisposable
             .. diagnosis.Members.SelectMany(static member => OfEachNode.Select(route => ($"nodes/{Uri.EscapeDataString(member.Name).Replace(".", "%2E", StringComparison.Ordinal)}/", MemberChecks.Api(member), route))),
             .. diagnosis.Members.Count == 0 ? [] : OfCluster.Select(route => ("cluster/", cluster.Api.Nodes[0], route)),
         ];
+        // The agent's log can quote values that an anonymous reader does not see.
+        foreach (string route in diagnosis.Members.Count == 0 ? [] : (string[])["/config", "/config/history"])
+        {
+            if ((await cluster.Api.AskAsync(cluster.Api.Nodes[0], route, cancellation)).Answer is { IsSuccess: true, Json: { } values })
+                redactor.Learn(values);
+        }
         // The bundle leaves the site, so it should get the masks of an anonymous reader.
         cluster.Api.SignsReads = false;
         NodeReply[] replies = await Task.WhenAll(sources.Select(source => cluster.Api.AskAsync(source.Node, source.Route, cancellation)));
