@@ -119,7 +119,7 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
                 : (request.Endpoint ?? known.Endpoint) != known.Endpoint ? "The endpoint changes"
                 : null;
             return cause is null ? null
-                : $"{cause}, so you need a token. Run 'patroni-raft token' on a member, and add the token to the command.";
+                : $"{cause}, so you need a token. Run 'patroni-raft token' on a member, and repeat the command as 'proxy setup -', which asks for it.";
         }
 
         InspectionRequest? onlyChecks = request.Step == ProxyStep.Describe ? new() : null;

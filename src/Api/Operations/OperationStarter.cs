@@ -20,13 +20,16 @@ internal static class OperationStarter
     {
         CancellationToken cancellation = context.RequestAborted;
         await api.WaitForFirstLevelAsync(cancellation);
-        SiteFacts? site = kind is PromotionParameters.Kind or RebuildParameters.Kind ? await SiteAsync(api, cancellation) : null;
+        SiteFacts? site = kind is PromotionParameters.Kind || (kind is RebuildParameters.Kind && api.View.State.Leader == api.View.Snapshot.Self)
+            ? await SiteAsync(api, cancellation)
+            : null;
         UnloggedTablesResponse? unlogged = null;
         for (int attempt = 1; ; attempt++)
         {
             ClusterState before = await api.ReadAsync(cancellation);
+            // Another member than the standby leader may be cut off, so its view counts only if it shows a writable primary.
             var input = new PlanInput(before, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds())
-            { Site = site?.Leader == before.Leader?.Value ? site : null };
+            { Site = site?.Leader == before.Leader?.Value || site is { Remote.IsWritable: true } ? site : null };
             (OperationPlan plan, Command? command) = OperationRules.Start(kind, parameters, input);
             // An operation must not change the configuration in a way that PATCH /config refuses.
             if (plan is OperationPlan.Ready { With: PatchConfig patch }
@@ -48,10 +51,10 @@ internal static class OperationStarter
     /// <summary>The operation that the entry at this index started or joined; null if the cluster state no longer has it.</summary>
     public static Operation? At(ClusterState state, long index) => (state.Operations ?? []).LastOrDefault(operation => operation.Id <= index);
 
-    /// <summary>Only the standby leader's view of the remote primary counts: another node may be cut off from it.</summary>
+    /// <summary>This member's view of the remote primary.</summary>
     private static async Task<SiteFacts?> SiteAsync(ApiContext api, CancellationToken cancellation)
     {
-        if (api.View.State.Leader != api.View.Snapshot.Self) return null;
+        if (api.View.Snapshot.Postgres is null) return null;
         RemoteAnswer remote = await api.Node.AskRemoteAsync(cancellation);
         if (api.View is not { Snapshot: { Postgres: { } postgres } node, State: var state }) return null;
         return new(node.Self.Value, state.SystemIdentifier, postgres.Timeline, postgres.ReachedLsn)
