@@ -33,7 +33,8 @@ public sealed class FullDiskTests : IAsyncLifetime
         await site.WriteUntilAsync("the early warning", () => site.HasProblemAsync(Cluster[1], "disk.low"));
         Assert.Contains("patroni_raft_disk_free_bytes{", (await Cluster[1].GetAsync("/metrics")).Body);
         await site.WriteUntilAsync("full disks to stop the writes", async () => (await Cluster.WhereAsync(IsFullAsync)).Length is var full
-            && (full == 3 || (full == 2 && await Cluster.FindPrimaryAsync() is null)));
+            && (full == 3 || (full == 2 && (await Cluster.FindPrimaryAsync() is not { } primary
+                || await site.HasProblemAsync(primary, "sync.blocked")))));
         await site.UntilAsync("no full node to pass /replica without streaming", async () => await Cluster.WhereAsync(async node =>
             await IsFullAsync(node) && await node.PassesAsync("/replica") && !await node.StreamsAsync()) is []);
         site.RepairRepository();

@@ -8,7 +8,7 @@ namespace Patroni.Raft.IntegrationTests.Api;
 public sealed class ReferenceExamplesTests
 {
     private const string Before =
-        """{"ttl":30,"loop_wait":10,"retry_timeout":10,"maximum_lag_on_failover":1048576,"postgresql":{"use_slots":true,"use_pg_rewind":true,"parameters":{"hot_standby":"on","wal_log_hints":"on","wal_level":"hot_standby","max_wal_senders":5,"max_replication_slots":5,"max_connections":"100"}}}""";
+        """{"ttl":30,"loop_wait":10,"retry_timeout":10,"maximum_lag_on_failover":1048576,"synchronous_mode":false,"postgresql":{"use_slots":true,"use_pg_rewind":true,"parameters":{"hot_standby":"on","wal_log_hints":"on","wal_level":"hot_standby","max_wal_senders":5,"max_replication_slots":5,"max_connections":"100"}}}""";
 
     private const string Rewritten =
         """{"maximum_lag_on_failover":1048576,"retry_timeout":10,"postgresql":{"use_slots":true,"use_pg_rewind":true,"parameters":{"hot_standby":"on","wal_log_hints":"on","wal_level":"hot_standby","unix_socket_directories":".","max_wal_senders":5}},"loop_wait":3,"ttl":20}""";

@@ -18,8 +18,13 @@ public sealed class OtherVersionsTests
     public async Task The_users_of_a_new_cluster_of_version_13_log_in_by_scram()
     {
         string binaries = await OtherPostgres.BinariesAsync(13);
-        await using TestInstance a = await TestInstance.PrimaryAsync("a",
-            settings => settings with { BinDir = binaries, Parameters = settings.Parameters.Remove("password_encryption") });
+        await using TestInstance a = await TestInstance.PrimaryAsync("a", settings => settings with
+        {
+            BinDir = binaries,
+            Parameters = settings.Parameters.Remove("password_encryption"),
+            // With SCRAM as its method, initdb would change the default.
+            InitdbOptions = settings.InitdbOptions.Add(new("auth", "trust")),
+        });
         Assert.Equal("md5", await a.SqlAsync("SHOW password_encryption"));
         await using TestInstance b = await TestInstance.StandbyOfAsync(a, "b", settings => settings with { BinDir = binaries });
         await b.UntilAsync(status => status.Receiver is { IsStreaming: true });

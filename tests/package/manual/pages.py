@@ -355,7 +355,7 @@ def proxy(walk):
     walk.do("patroni-raft dsn --driver libpq | grep -v port=6432")
     walk.do(f'rm {local}', host='node3')
     walk.section('Set up a proxy', host='node3',
-                 replace={'--pgbouncer': f'--pgbouncer <<<{token}', './patroni-raft_*_amd64.deb': ''})
+                 replace={'--pgbouncer': f'- --pgbouncer <<<{token}', './patroni-raft_*_amd64.deb': ''})
     walk.do(f'! systemctl is-active haproxy pgbouncer && mv {stock}.debian {stock}', host='node3')
     await_proxy(walk)
     walk.lead_on('node2')

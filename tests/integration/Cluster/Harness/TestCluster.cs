@@ -20,6 +20,7 @@ internal sealed class TestCluster : HarnessCluster<TestNode>
             JsonNode bootstrap = Document["bootstrap"]!;
             Document["postgresql"]!["pg_hba"] = bootstrap["dcs"]!["postgresql"]!["pg_hba"]!.DeepClone();
             bootstrap["dcs"] = JsonNode.Parse(dynamic);
+            bootstrap["dcs"]!["synchronous_mode"] ??= false;
         }
         for (int i = 1; i <= options.DataNodes; i++) Add(new(this, $"node{i}", false) { RaftProxy = options.RaftProxies ? new() : null });
         if (options.Witness) Add(new(this, "witness1", true) { RaftProxy = options.RaftProxies ? new() : null });
