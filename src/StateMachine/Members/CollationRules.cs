@@ -54,9 +54,11 @@ public static class CollationRules
         if (!state.IsStandbyCluster) return Difference(state, node, LibrariesOf(state, node)) is not null;
         // The primary of a standby cluster is no member, so only the catalog tells its versions, from PostgreSQL 15 on.
         // If no member has those versions, they may merely be outdated.
-        return HasMismatch(state, node) && state.Members.Values.Any(other => other.Report.ServerVersion >= 150_000
-            && !LibrariesOf(state, other.Name).IsEmpty && !HasMismatch(state, other.Name));
+        return HasMismatch(state, node) && HasMatchingMember(state);
     }
+
+    private static bool HasMatchingMember(ClusterState state) => state.Members.Values.Any(member =>
+        member.Report.ServerVersion >= 150_000 && !LibrariesOf(state, member.Name).IsEmpty && !HasMismatch(state, member.Name));
 
     /// <summary>The value of <see cref="MemberTags.Libraries"/>. It stays until a restarted agent has its first result.</summary>
     internal static ImmutableSortedDictionary<string, string> Libraries(ClusterState state, NodeName self, CollationFacts? facts) =>

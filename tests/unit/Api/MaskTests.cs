@@ -134,11 +134,12 @@ public sealed class MaskTests
         async Task<int> WriteAsync()
         {
             using HttpResponseMessage read = await api.Client.GetAsync("/config");
-            return (await api.SendAsync("PATCH", "/config", "{}", Login, ("If-Match", read.Headers.ETag!.Tag))).Status;
+            return (await api.SendAsync("PATCH", "/config", """{"ttl": 31}""", Login, ("If-Match", read.Headers.ETag!.Tag))).Status;
         }
 
         Assert.Equal(412, await WriteAsync());
-        api.Node.Cluster.Upgraded();
+        ClusterState upgraded = api.Node.Cluster.Upgraded().State;
+        api.Node.Change(snapshot => snapshot with { State = upgraded });
         Assert.Equal(200, await WriteAsync());
     }
 

@@ -93,7 +93,7 @@ public sealed class SubstituteTests
                 .WithLastAction(new(ActionKind.Follow, true, "", view.NowMs, ActionContexts.ContextOf(view.State))));
         }
         // An earlier action, such as the bypass of restore_command, does not skip the catch-up.
-        Assert.Equal(new RunAction(new FollowAction(B)), Assert.Single(After(1_000, null).Effects));
+        Assert.Equal(new RunAction(new FollowAction(B) { EndsTransactions = true }), Assert.Single(After(1_000, null).Effects));
         Assert.Empty(After(9_000, B).Effects);
         Assert.Equal(new RunAction(new FollowAction(null)), Assert.Single(After(11_000, B).Effects));
         Assert.Equal("leader.read-wal", After(11_000, null).Rule);
