@@ -72,6 +72,13 @@ public sealed record StallTracker
     private bool IsWalStuck { get; init; }
     private bool IsCommitStuck { get; init; }
     private bool IsSenderStuck { get; init; }
+
+    /// <summary>The flush position at which a commit was seen waiting. It stays until a standby has confirmed it.</summary>
+    private Lsn AwaitedLsn { get; init; }
+
+    /// <summary>Whether <see cref="AwaitedLsn"/> is from an earlier look. The client may have cancelled its wait since.</summary>
+    private bool IsCommitUnconfirmed { get; init; }
+
     private long? UnreachableSinceMs { get; init; }
     private PrimaryActivity? Baseline { get; init; }
     private int Run { get; init; }
@@ -162,12 +169,16 @@ public sealed record StallTracker
         if (world.Server is not PrimaryServer { Activity: { } now } server)
             return this with { LookedMs = lookedMs, IsWalStuck = false, IsCommitStuck = false, IsSenderStuck = false };
         bool isCommitStuck = now.WaitsSince(LastLook?.Activity);
+        bool isUnconfirmed = AwaitedLsn.IsValid
+            && !world.State.Members.Keys.Any(member => ServerFacts.RowOf(server, member)?.FlushLsn >= AwaitedLsn);
         return this with
         {
             LookedMs = lookedMs,
             LastLook = server,
             IsWalStuck = now.WaitsForWal && now.FlushLsn == LastLook?.Activity?.FlushLsn,
             IsCommitStuck = isCommitStuck,
+            IsCommitUnconfirmed = isUnconfirmed,
+            AwaitedLsn = isUnconfirmed ? AwaitedLsn : now.WaitingXid != 0 ? now.FlushLsn : default,
             IsSenderStuck = isCommitStuck && world.State.Members.Values.Any(member => IsStarved(member, LastLook!, server)),
         };
     }
@@ -194,7 +205,8 @@ public sealed record StallTracker
         if (lookedMs < since || world.Server is not PrimaryServer { Activity: { } now }) return this;
         if (Baseline is not { } before) return this with { Baseline = now };
         // In strict mode this primary cannot continue alone, so statements that wait for no standby do not keep it.
-        if (IsCommitStuck && StrictRules.NeedsStandby(world.State, world.Self))
+        // Nor do commits whose clients cancel the wait, which would otherwise put off the failover for ever.
+        if ((IsCommitStuck || IsCommitUnconfirmed) && StrictRules.NeedsStandby(world.State, world.Self))
             return this with { Baseline = now, ServesClients = false, CommitLsn = default };
         bool commits = now.HasCommitsSince(before);
         if (!commits && now.RemoteStatementUs <= before.RemoteStatementUs) return this;

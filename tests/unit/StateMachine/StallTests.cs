@@ -293,6 +293,30 @@ public sealed class StallTests
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Cancelled_commits_keep_an_unreachable_strict_primary_only_if_a_standby_gets_them(bool isConfirmed)
+    {
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":true,"synchronous_mode_strict":true}""", 0));
+        cluster.Accept(cluster.Sync(0, "b"));
+        CannotReach("b", "c");
+        NodeView view = Run(16, i =>
+        {
+            ulong flushed = 2000 + (ulong)i, confirmed = isConfirmed ? flushed : 1000;
+            PrimaryActivity activity = Idle with
+            {
+                FlushLsn = new(flushed),
+                CompletedXid = 700 + i,
+                StatementUs = i,
+                RemoteStatementUs = i,
+                WaitingXid = i % 3 == 0 ? 701 + i : 0,
+            };
+            return Primary(activity) with { Standbys = [new("b", true, new(confirmed), new(confirmed), new(confirmed))] };
+        });
+        Assert.Equal(!isConfirmed, StallRules.FailsOver(view));
+    }
+
+    [Theory]
     [InlineData(2000, 2000, 1500, true, true)]
     // The sender stopped before it read the reply.
     [InlineData(2000, 1900, 2000, true, true)]
