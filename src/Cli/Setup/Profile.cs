@@ -42,7 +42,7 @@ internal static class Profile
     /// </summary>
     private static SettingMap StandbyQueries => Parameters(
         ("hot_standby_feedback", Text("on")), ("wal_receiver_status_interval", Text("1s")),
-        ("max_standby_streaming_delay", Text("60s")));
+        ("max_standby_streaming_delay", Text("1min")));
 
     private static SettingMap Parameters(params (string, SettingValue)[] parameters) =>
         Map(("postgresql", Map(("parameters", Map(parameters)))));

@@ -122,7 +122,8 @@ public sealed class LocalSecretTests
         string? state = null;
         await Wait.UntilAsync("a bundle with the state", async () =>
             (await AssertPrivateAsync(cluster, node)).TryGetValue("nodes/db1%2Eexample%2Ecom/state.json", out state), seconds: 300);
-        Assert.DoesNotContain("***", state);
+        // A bundle hides every command, and the profile has one.
+        Assert.DoesNotMatch(@"(?<!""archive_command"":"")\*\*\*", state);
         Assert.Equal(node.Name, (string?)JsonNode.Parse(state!)!["members"]![node.Name]!["name"]);
     });
 

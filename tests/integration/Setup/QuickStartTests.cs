@@ -31,7 +31,8 @@ public sealed class QuickStartTests
             foreach (string request in "PATCH /config,POST /switchover,POST /reload,POST /raft/tokens,POST /raft/inspection,DELETE /raft/members/n2".Split(','))
                 Assert.Equal(403, (await Rest.SendAsync(new(request.Split(' ')[0]), node.Api + request.Split(' ')[1], new JsonObject())).Status);
         }
-        Assert.Equal("28P01", (await Assert.ThrowsAsync<PostgresException>(() => first.SqlAsync("SELECT 1", "Username=postgres;Password=guess"))).SqlState);
+        const string Guess = "Username=postgres;Password=guess;SSL Mode=Require";
+        Assert.Equal("28P01", (await Assert.ThrowsAsync<PostgresException>(() => first.SqlAsync("SELECT 1", Guess))).SqlState);
         Assert.Equal("on", await second.SqlAsync("SHOW data_checksums"));
         Assert.Equal("3", await first.SqlAsync("SELECT count(*) FROM pg_authid WHERE rolpassword LIKE 'SCRAM-SHA-256$%'"));
         Assert.DoesNotContain(first.Configuration.Postgresql!.Superuser.Password!, await File.ReadAllTextAsync(witness.File), StringComparison.Ordinal);
