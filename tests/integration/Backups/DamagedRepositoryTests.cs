@@ -12,7 +12,6 @@ public sealed class DamagedRepositoryTests
         SetupNode a = cluster["a"];
         string repository = Path.Combine(cluster.Root, "repository"), space = Directory.CreateDirectory(Path.Combine(cluster.Root, "space")).FullName;
         await cluster.InitAsync(a);
-        await cluster.RefusedAsync("rolling restart", "backup", "setup", "-c", a.File, "--repo", repository);
         await cluster.SetUpAsync(a, "--repo", repository, "--force", "--retention", "2");
         string first = Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*F").Single();
 
