@@ -37,6 +37,7 @@ nav:
       - Installation: install.md
       - Production cluster: production.md
       - Adopt, migrate and leave: migration.md
+      - Harden an existing cluster: harden.md
       - Questions and limits: faq.md
   - Understand:
       - Concepts and safety: concepts.md

@@ -43,7 +43,8 @@ public sealed record EnrollmentResult(InspectionResponse? Inspection = null, Set
 public sealed record InspectionRequest(
     [Doc("Addresses, as host:port, to which the node tries a TCP connection.")] IReadOnlyList<string>? Probes = null,
     [Doc("Also query PostgreSQL and check the machine.")] bool Full = false,
-    [Doc("Also list the clients of PostgreSQL that are connected without TLS.")] bool? PlainClients = null) : IApiRequest;
+    [Doc("Also list the clients of PostgreSQL that are connected without TLS.")] bool? PlainClients = null,
+    [Doc("Also read the facts that 'harden' needs. A full inspection always does.")] bool? Profile = null) : IApiRequest;
 
 /// <summary>A node's view of the cluster and of its own machine.</summary>
 public sealed record InspectionResponse(
@@ -59,7 +60,9 @@ public sealed record InspectionResponse(
     [Doc("Absent unless PostgreSQL was queried.")] ServerInventory? Server = null,
     [Doc("What the node's settings need from a machine that joins.")] MachineNeeds? Needs = null,
     [Doc("The clients that are connected without TLS. Absent unless PostgreSQL was asked, and answered.")]
-    IReadOnlyList<string>? PlainClients = null);
+    IReadOnlyList<string>? PlainClients = null,
+    [Doc("The facts for a comparison with the profile of init. Absent unless they were asked for, and could be read.")]
+    ProfileFacts? Profile = null);
 
 /// <summary>A registered node and its addresses.</summary>
 public sealed record NodeAddresses(

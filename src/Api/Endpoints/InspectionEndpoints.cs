@@ -15,7 +15,7 @@ namespace Patroni.Raft.Api.Endpoints;
 internal static class InspectionEndpoints
 {
     private const int MostProbes = 300;
-    private static readonly TimeSpan CheckLimit = TimeSpan.FromSeconds(45);
+    private static readonly TimeSpan CheckLimit = TimeSpan.FromSeconds(45), ProfileLimit = TimeSpan.FromSeconds(10);
 
     public static async Task Post(HttpContext context, ApiContext api)
     {
@@ -33,6 +33,9 @@ internal static class InspectionEndpoints
         Task<Finding[]> afterFailure = request.Full && api.Node is ILocalNode own
             ? FailureChecklist.RunAsync(own, state, snapshot.Self, cancellation)
             : Task.FromResult<Finding[]>([]);
+        Task<ProfileFacts?> profile = (request.Full || request.Profile == true) && api.Node is ILocalNode asked
+            ? ReadProfileInTimeAsync(asked, state, cancellation)
+            : Task.FromResult<ProfileFacts?>(null);
         bool isReserve = state.Upgrade?.KeptReserve == snapshot.Self;
         (ServerInventory? server, Finding[] findings) =
             request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, isReserve, CheckLimit, cancellation) : (null, []);
@@ -44,7 +47,19 @@ internal static class InspectionEndpoints
             snapshot.Self.Value, VoterAgent.Version, RuntimeInformation.OSArchitecture.ToString(), now,
             [.. state.Peers.Values.Select(peer => AddressesOf(peer, state, voters))], await probes, [.. findings, .. await afterFailure],
             state.Leader?.Value, state.SystemIdentifier == 0 ? null : $"{state.SystemIdentifier}", server,
-            api.Node is ILocalNode local ? MachineNeeds.Of(local.Configuration, local.Postgres) : null, plain);
+            api.Node is ILocalNode local ? MachineNeeds.Of(local.Configuration, local.Postgres) : null, plain, await profile);
+    }
+
+    private static async Task<ProfileFacts?> ReadProfileInTimeAsync(ILocalNode node, ClusterState state, CancellationToken cancellation)
+    {
+        try
+        {
+            return await Task.Run(() => ProfileFacts.ReadAsync(node, state, cancellation), cancellation).WaitAsync(ProfileLimit, cancellation);
+        }
+        catch (TimeoutException)
+        {
+            return null;
+        }
     }
 
     private static NodeAddresses AddressesOf(Peer peer, ClusterState state, string[] voters) => new(

@@ -7,6 +7,7 @@ using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Completion;
 using Patroni.Raft.Cli.Doctor;
+using Patroni.Raft.Cli.Hardening;
 using Patroni.Raft.Cli.Help;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Proxies;
@@ -74,6 +75,7 @@ public static class CommandLine
             SetupVerbs.AddTo(root, client, terminal);
             root.Subcommands.Add(new ProxyVerbs(client, terminal).Create());
             DoctorVerb.AddTo(root, client, terminal);
+            HardenVerb.AddTo(root, client, terminal);
             MigrateVerb.AddTo(root, client, terminal);
             RestoreVerb.AddTo(root, client, terminal);
             BackupVerbs.AddTo(root, client, terminal);

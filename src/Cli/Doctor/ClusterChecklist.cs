@@ -52,14 +52,6 @@ internal static class ClusterChecklist
         yield return Of(ConditionChecks.Failover, $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s",
             turnedOff is null && noCandidate?.Code == Takeover.NoEligibleMemberCode ? Failed : Warning,
             noCandidate is null ? turnedOff : $"{turnedOff ?? noCandidate.Message} [{noCandidate.Code}]");
-        // Not a warning, because the node's own files may have the settings, and scripts for 0.4.0 expect none.
-        yield return new("tuning", Ok, settings.AutoTune ? "the memory, WAL and worker settings follow each machine"
-            : "auto_tune is off, so only your own settings tune PostgreSQL; to derive the rest from each machine, run "
-                + "'patroni-raft edit-config -s auto_tune=true' and 'patroni-raft restart --rolling --pending'");
-        // Agents of earlier versions do not test pg_rewind.
-        if (inspection.Findings.Any(static finding => finding.Check == FailureChecklist.Rejoining)) yield break;
-        yield return Of(FailureChecklist.Rejoining, "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null
-            : "use_pg_rewind is off in the dynamic configuration, so a diverged old primary cannot rejoin by itself");
     }
 
     /// <summary>The problems with which a confirmation does not prove that a failover keeps the commit.</summary>
@@ -73,6 +65,8 @@ internal static class ClusterChecklist
     public static IEnumerable<Finding> OfDataLoss(DynamicConfiguration settings, NodeReply? reply, ConditionChecks conditions)
     {
         Finding[] risks = [.. conditions.Warnings(ConditionChecks.DataLoss)];
+        // The comparison with the profile reports asynchronous replication.
+        if (settings.SynchronousMode == SynchronousMode.Off) return risks;
         Finding confirmations = OfConfirmations(settings, reply, conditions);
         return confirmations.Status == Ok && risks.Length > 0 ? risks : [confirmations, .. risks];
     }
@@ -81,9 +75,9 @@ internal static class ClusterChecklist
     private static Finding OfConfirmations(DynamicConfiguration settings, NodeReply? reply, ConditionChecks conditions)
     {
         StatusResponse? leader = reply?.As<StatusResponse>();
-        if (settings.SynchronousMode != SynchronousMode.Off && leader?.Role == "standby_leader")
+        if (leader?.Role == "standby_leader")
             return new(ConditionChecks.DataLoss, Ok, "a standby cluster accepts no commits; synchronous replication starts with its promotion");
-        if (settings.SynchronousMode != SynchronousMode.Off && leader is null)
+        if (leader is null)
         {
             return NotChecked(ConditionChecks.DataLoss, reply?.Denial is { } denial
                 ? $"this command cannot ask the leader: {denial}"
@@ -92,8 +86,7 @@ internal static class ClusterChecklist
         SyncProgressInfo sync = leader?.Raft?.Sync ?? new();
         int confirming = Math.Min(sync.Confirmed, leader?.Replication?.Count(static row => row is { State: "streaming", SyncState: "sync" or "quorum" }) ?? 0);
         return Of(ConditionChecks.DataLoss, "a synchronous standby confirms commits", Warning,
-            settings.SynchronousMode == SynchronousMode.Off ? "replication is asynchronous, so a failover can lose commits; see docs/failover.md"
-            : confirming < settings.SynchronousNodeCount
+            confirming < settings.SynchronousNodeCount
                 ? $"only {confirming} of {settings.SynchronousNodeCount} required synchronous standbys confirm commits; "
                     + "'patroni-raft list' shows the state and the tags of the replicas"
             : sync.DegradedSince is not null ? "the synchronous standbys are connected, but stalled or no longer eligible; run 'patroni-raft list'"

@@ -38,6 +38,7 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
             return new(
                 [
                     .. ClusterChecklist.Run(view, members, settings, conditions, inspection),
+                    .. ProfileChecklist.Run(settings, inspection.Profile),
                     .. ClusterChecklist.OfDataLoss(settings, leader, conditions), placement, .. ClusterChecklist.OfSites(explained, conditions),
                     .. Agent.Configuration.DebianScripts.OfDynamic(state.Config ?? SettingMap.Empty)
                         .Select(static notice => new Finding("configuration", Warning, notice)),

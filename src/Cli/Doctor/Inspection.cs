@@ -14,6 +14,9 @@ internal sealed record Inspection(IReadOnlyList<Finding> Findings, IReadOnlyList
 {
     private const string Check = "agent";
 
+    /// <summary>The facts for the comparison with the profile. Null unless every node has sent them.</summary>
+    public IReadOnlyDictionary<string, ProfileFacts>? Profile { get; private init; }
+
     public static async Task<Inspection> TakeAsync(SignedClient client, NodeAddresses[] members, CancellationToken cancellation)
     {
         var inspector = new Inspector(client.Api);
@@ -39,7 +42,12 @@ internal sealed record Inspection(IReadOnlyList<Finding> Findings, IReadOnlyList
             let version = answer.Report!.Server?.Version
             where version is not null
             select (answer.Report!.Name, $"{version / 10_000}.{version % 10_000}")));
-        return new([.. findings, .. OfChecksums(reported)], down);
+        return new([.. findings, .. OfChecksums(reported)], down)
+        {
+            Profile = answers.All(static answer => answer.Report?.Profile is not null)
+                ? members.Zip(answers).ToDictionary(static pair => pair.First.Name, static pair => pair.Second.Report!.Profile!)
+                : null,
+        };
     }
 
     /// <summary>Each member reports its own setting, so only a difference needs a further line.</summary>

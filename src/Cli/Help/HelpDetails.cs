@@ -14,6 +14,8 @@ internal static class HelpDetails
             + "It can be repeated after an interruption. --replace needs no token if the node still has its configuration file.",
         "token" => "A token gives its holder all passwords of the cluster. Keep it secret until it has expired or is used up.",
         "doctor" => "The exit status is 1 if a check fails. Warnings do not change the exit status.",
+        "harden" => "A parameter that you have set stays. The command can be repeated after an interruption. "
+            + "The exit status is 1 if a change is blocked, or if --check finds a difference.",
         "run" => "SIGHUP reloads the configuration. SIGTERM stops PostgreSQL and releases the lease.",
         "witness" => "With a witness, a cluster of two PostgreSQL nodes survives the loss of one node.",
         "migrate" => "--check reports how each setting is migrated, and exits with 1 if a setting must be corrected. "

@@ -20,6 +20,8 @@ internal static class HelpExamples
         "help backup now",
         "doctor",
         "doctor --bundle",
+        "harden --check",
+        "harden",
         "restart-agent node1",
         "stop-cluster --force",
         "start-cluster",

@@ -12,7 +12,7 @@ internal static class HelpGroups
         ("Run and set up a node", ["init", "join", "token", "run", "witness", "migrate", "completion"]),
         ("Inspect the cluster", ["topology", "watch", "events", "history", "slots", "archive", "check", "version"]),
         ("Connect to PostgreSQL", ["dsn", "query", "proxy"]),
-        ("Change the configuration", ["show-config", "reload", "secrets", "tls"]),
+        ("Change the configuration", ["harden", "show-config", "reload", "secrets", "tls"]),
         ("Control failover", ["failover", "pause", "resume"]),
         ("Test failover on this machine", ["sandbox"]),
         ("Maintain members", ["restart-agent", "reinit", "upgrade", "operation", "maintenance", "fence", "unfence", "flush"]),

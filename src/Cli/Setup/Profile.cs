@@ -3,7 +3,7 @@ using static Patroni.Raft.Cli.Generation.ConfigurationTemplate;
 
 namespace Patroni.Raft.Cli.Setup;
 
-/// <summary>The dynamic configuration that <c>init</c> gives a cluster.</summary>
+/// <summary>The dynamic configuration that <c>init</c> gives a new cluster, and <c>harden</c> a running one.</summary>
 internal static class Profile
 {
     /// <summary>
@@ -27,12 +27,15 @@ internal static class Profile
         const int UsualWorkers = 8, OtherWorkers = 4;
         // The number of workers must agree between the members, so the first node decides it.
         int workers = Environment.ProcessorCount + OtherWorkers;
-        SettingMap settings = Map(("auto_tune", Flag(true))).Merge(Keepalives).Merge(StandbyQueries);
+        SettingMap settings = Tuning.Merge(Keepalives).Merge(StandbyQueries);
         return workers > UsualWorkers ? settings.Merge(Parameters(("max_worker_processes", Number(workers)))) : settings;
     }
 
+    /// <summary>Lets each member derive its memory, WAL and worker parameters.</summary>
+    public static SettingMap Tuning => Map(("auto_tune", Flag(true)));
+
     /// <summary>Ends the session of a lost client host after two minutes, which frees its locks. Linux waits two hours.</summary>
-    private static SettingMap Keepalives => Parameters(
+    public static SettingMap Keepalives => Parameters(
         ("tcp_keepalives_idle", Number(60)), ("tcp_keepalives_interval", Number(10)), ("tcp_keepalives_count", Number(6)));
 
     /// <summary>
@@ -40,7 +43,7 @@ internal static class Profile
     /// second, because an idle standby holds back vacuum until its next message. The delay is for the lock with which vacuum
     /// truncates a table, and stays short, because a failover must replay the WAL that has waited.
     /// </summary>
-    private static SettingMap StandbyQueries => Parameters(
+    public static SettingMap StandbyQueries => Parameters(
         ("hot_standby_feedback", Text("on")), ("wal_receiver_status_interval", Text("1s")),
         ("max_standby_streaming_delay", Text("1min")));
 

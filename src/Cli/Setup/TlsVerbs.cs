@@ -43,7 +43,8 @@ internal static class TlsVerbs
                 if (await PlainClientReport.PrintAsync(signed, terminal, stop) && terminal.IsInteractive && !Console.IsInputRedirected
                     && !terminal.Confirm(PlainClientReport.Question)) throw new CliException("Nothing was changed.");
             }
-            await EnableAsync(rollout, state, wanted, terminal, stop);
+            if (await EnableAsync(rollout, state, wanted, terminal, stop) != TlsMode.Required)
+                terminal.Output.WriteLine("Clients can still connect without TLS. To refuse them, add --require.");
         });
         return new("tls", "Manage the certificates of PostgreSQL and the REST API") { show, enable, rotate };
     }
@@ -61,7 +62,9 @@ internal static class TlsVerbs
         if (state.ContinueRotation() is not null) terminal.Error.WriteLine($"The CA is being replaced. {FinishAdvice}");
     }
 
-    private static async Task EnableAsync(TlsRollout rollout, TlsState? state, TlsMode? wanted, Terminal terminal, CancellationToken cancellation)
+    /// <summary>Brings every member to a mode, and returns that mode. Without a wanted mode, TLS stays required or optional.</summary>
+    public static async Task<TlsMode> EnableAsync(
+        TlsRollout rollout, TlsState? state, TlsMode? wanted, Terminal terminal, CancellationToken cancellation)
     {
         if (state is null && (await rollout.ReadAsync(cancellation)).IsRequired)
         {
@@ -84,8 +87,7 @@ internal static class TlsVerbs
                 _ => "PostgreSQL logins and REST API changes require TLS. Open sessions continue.",
             });
         }
-
-        if (goal != TlsMode.Required) terminal.Output.WriteLine("Clients can still connect without TLS. To refuse them, add --require.");
+        return goal;
     }
 
     private static async Task RotateAsync(TlsRollout rollout, bool finishes, Terminal terminal, CancellationToken cancellation)

@@ -14,6 +14,13 @@ public static class MachineTuning
     /// <summary>initdb writes these values into the operator's file, so they are not the operator's choice.</summary>
     private static readonly KeyValuePair<string, string>[] OfInitdb = [new("shared_buffers", "128MB"), new("max_wal_size", "1GB")];
 
+    /// <summary>The parameters that this layer can set.</summary>
+    public static IEnumerable<string> Names =>
+        Derive(new(MemoryBytes: 1L << 30, Cores: 1, WalDiskBytes: 0), connections: 1, workers: 1, segmentBytes: 0).Keys.Append(Libraries);
+
+    /// <summary>Whether a value in the operator's file is one that initdb writes.</summary>
+    public static bool IsFromInitdb(KeyValuePair<string, string> value) => OfInitdb.Contains(value);
+
     /// <summary>The values for this machine. Empty unless <c>auto_tune</c> is on.</summary>
     /// <exception cref="IOException">The data directory cannot be examined.</exception>
     public static ImmutableSortedDictionary<string, string> Read(PostgresSettings settings, int majorVersion)
@@ -61,7 +68,7 @@ public static class MachineTuning
     /// <summary>The tuned values that win, although the operator's file has the parameter.</summary>
     internal static IEnumerable<KeyValuePair<string, string>> OverInitdb(
         IReadOnlyDictionary<string, string> tuned, IReadOnlyDictionary<string, string> own) =>
-        tuned.Where(value => OfInitdb.Any(stock => stock.Key == value.Key && own.GetValueOrDefault(stock.Key) == stock.Value));
+        tuned.Where(value => IsFromInitdb(new(value.Key, own.GetValueOrDefault(value.Key, ""))));
 
     /// <summary>The values of this layer in the text of a postgresql.conf.</summary>
     internal static ImmutableSortedDictionary<string, string> In(string text) => UserFileTrial.ValuesIn(

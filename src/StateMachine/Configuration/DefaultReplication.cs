@@ -11,7 +11,8 @@ public static class DefaultReplication
     /// <summary>The key that chooses the mode.</summary>
     public const string ModeKey = "synchronous_mode";
 
-    private const string NamesParameter = "synchronous_standby_names";
+    /// <summary>The parameter that the agent manages in synchronous mode.</summary>
+    public const string NamesParameter = "synchronous_standby_names";
 
     private static readonly string[] ParameterSections =
         ["parameters", "parameters_primary", "parameters_replica", "base_parameters"];

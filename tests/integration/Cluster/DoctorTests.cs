@@ -10,9 +10,9 @@ public sealed class DoctorTests
 {
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    /// <summary>The checks that a cluster on one machine, with the test runner's variables and without systemd or backups, does not pass.</summary>
+    /// <summary>The checks that a cluster on one machine, with the test runner's variables and without systemd, TLS or backups, does not pass.</summary>
     private static readonly string[] Unavoidable =
-        ["configuration", "placement", "service", "storage", "postgres-unit", "api-tls", "postgres-tls", "backups", "archive"];
+        ["configuration", "placement", "service", "storage", "postgres-unit", "api-tls", "postgres-tls", "backups", "archive", "profile"];
 
     [Fact]
     public async Task Each_check_notices_its_fault()
@@ -32,7 +32,10 @@ public sealed class DoctorTests
         {
             await cluster.FormAsync();
             await ExpectAsync(cluster, "warning data-loss asynchronous", "warning placement 127.0.0.1");
-            await cluster.ConfigureAsync("""{"synchronous_mode": "quorum"}""");
+            await cluster.ConfigureAsync("""
+                {"synchronous_mode": "quorum", "synchronous_mode_strict": "auto", "synchronous_cross_site": "any",
+                 "manage_subscriptions": true, "auto_tune": false}
+                """);
             await UntilAsync(cluster, static findings =>
                 findings.Where(static line => line.Split(' ') is [not "ok", var check, ..] && !Unavoidable.Contains(check)));
             Assert.Equal(0, (await cluster.CommandAsync("doctor")).ExitCode);
