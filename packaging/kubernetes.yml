@@ -200,11 +200,11 @@ data:
         timeout check 2s
         retries 2
 
-    frontend primary
+    frontend writers
         bind *:5000
         default_backend primary
 
-    frontend replicas
+    frontend readers
         bind *:5001
         default_backend replicas
 

@@ -15,6 +15,15 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
     /// <summary>The bytes that follow the length in PostgreSQL's CancelRequest.</summary>
     private const string CancelCode = "04d2162e";
 
+    /// <summary>HAProxy evaluates the condition at every start, so the file stays right when HAProxy is upgraded.</summary>
+    private const string NoServerName = """
+
+            # From 3.3, HAProxy would verify the certificate against the checks' Host header instead of the member's name.
+            .if version_atleast(3.3)
+                default-server no-sni-auto
+            .endif
+        """;
+
     private readonly string prefix = NameOf(scope);
 
     public string ConfigurationFile => Path.Combine(directory, prefix + Suffix);
@@ -183,7 +192,8 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
         var api = new Uri(member.ApiUrl);
         // HAProxy compares only DNS names. Managed certificates also list their IP addresses as such.
         string host = plan.OwnRoots.Length > 0 && api.HostNameType != UriHostNameType.Dns ? "" : $" verifyhost {api.IdnHost}";
-        string tls = api.Scheme == Uri.UriSchemeHttps ? $" ssl verify required ca-file '{RootsFile}'{host}" : "";
+        bool isHttps = api.Scheme == Uri.UriSchemeHttps;
+        string tls = isHttps ? $" ssl verify required ca-file '{RootsFile}'{host}" : "";
         return $$"""
             backend {{prefix}}-agent-{{name}}
                 mode http
@@ -192,7 +202,7 @@ internal sealed partial class HaproxyFiles(string scope, string directory, Proxy
                 http-request set-uri /replica if { path_beg /is-replica/ }
                 http-request set-uri /replica?lag=16MB if { path_beg /is-current/ }
                 http-request set-uri /primary?wait_while=200 if { path_beg /is-primary/ } {{IsPrimary(name)}}
-                http-request set-uri /primary?wait_while=503 if { path_beg /is-primary/ }
+                http-request set-uri /primary?wait_while=503 if { path_beg /is-primary/ }{{(isHttps ? NoServerName : "")}}
                 {{Server(name, api.IdnHost, api.Port)}}{{tls}}
             """;
     }

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli;
 using Patroni.Raft.Cli.Client;
@@ -43,6 +44,19 @@ public sealed class ProxyReplyRulesTests
         string settings = new PgBouncerFiles("main", "/absent", plan, cluster).Render()[^1].Text;
         Assert.Equal(isTracked, settings.Contains("search_path"));
         Assert.DoesNotContain("server_reset_query_always", settings);
+    }
+
+    /// <summary>HAProxy 3.3 sends the Host header as the server name by default, and rejects two sections of one name.</summary>
+    [Fact]
+    public void HAProxy_files_also_fit_the_versions_from_3_3()
+    {
+        ProxyReply cluster = Cluster with { Members = [Member with { ApiUrl = "https://a.example:8008/patroni" }] };
+        string generated = new HaproxyFiles("main", "/absent", new(), cluster, new("/absent", static _ => [])).Render()[^1].Text;
+        Assert.Matches(@"\.if version_atleast\(3\.3\)\s+default-server no-sni-auto\s+\.endif\s+server a .* verifyhost a\.example", generated);
+
+        static string Shipped(string name) => File.ReadAllText(Path.Combine(RepositoryFiles.Root, "packaging", name));
+        Assert.All([generated, Shipped("haproxy.cfg"), Shipped("kubernetes.yml")], static text => Assert.Distinct(
+            Regex.Matches(text, @"(?m)^ *(?:frontend|backend|listen) (\S+)").Select(static section => section.Groups[1].Value)));
     }
 
     [Fact]
