@@ -25,6 +25,10 @@ internal sealed class PgBouncerFiles(string scope, string directory, ProxyPlan p
             ? int.Parse(last.Groups[1].Value)
             : DefaultPoolSize;
 
+    /// <summary>Whether the installed file verifies the certificates of the servers fully, and the new one would not.</summary>
+    public bool LowersVerification => ServerMode != "verify-full"
+        && DurableFile.TryRead(ConfigurationFile)?.Contains("\nserver_tls_sslmode = verify-full\n", StringComparison.Ordinal) == true;
+
     private string UsersFile => Path.Combine(directory, "userlist.txt");
 
     private string CertificateFile => Path.Combine(directory, "pgbouncer.pem");

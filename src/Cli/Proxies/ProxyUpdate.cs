@@ -27,6 +27,13 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
         if (plan.PoolerPort != 0 && cluster.Server is null) return "PostgreSQL on the leader does not answer.";
 
         ProxyReplyRules.Require(cluster, plan, isUnattended: true);
+        if (files.Pooler(cluster)?.LowersVerification == true)
+        {
+            terminal.Error.WriteLine("Warning: A member no longer has the managed certificate. PgBouncer keeps verify-full, and may be unable "
+                + "to connect while that member is the primary. Run 'patroni-raft doctor' on a member. If the certificate is "
+                + "intended, run 'patroni-raft proxy setup --ca-file FILE' on this host.");
+        }
+        cluster = KeepVerification(cluster);
         bool registers = ProxyReplyRules.NeedsRegistration(cluster, plan)
             || files.Render(cluster).Any(static file => file.IsSecret && !File.Exists(file.Path));
         if (!registers && !Changed(cluster).Any() && !files.Services.Any(static service => service.HasUnloadedFiles)) return null;
@@ -51,6 +58,13 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
         }
     }
 
+    /// <summary>
+    /// Only the operator lowers the verification, because another certificate can appear by accident, as after a clone.
+    /// The rest of the update continues, or the proxy would stop following the members.
+    /// </summary>
+    private ProxyReply KeepVerification(ProxyReply cluster) =>
+        files.Pooler(cluster)?.LowersVerification == true ? cluster with { HasOwnCertificate = false } : cluster;
+
     private IEnumerable<GeneratedFile> Changed(ProxyReply cluster) =>
         files.Render(cluster).Where(static file => !file.IsSecret && DurableFile.TryRead(file.Path) != file.Text);
 
@@ -68,6 +82,7 @@ internal sealed class ProxyUpdate(ProxyClient client, ProxyFiles files, Terminal
     {
         ProxyReply cluster = await client.SendAsync(plan.Request(ProxyStep.Register) with { IsUnattended = true }, cancellation);
         ProxyReplyRules.Require(cluster, plan, isUnattended: true);
+        cluster = KeepVerification(cluster);
         files.WriteSecrets(cluster, isMember: plan.Token.Length == 0, terminal);
         terminal.Output.WriteLine($"Registered the proxy at {plan.Address} again.");
         foreach (string failure in cluster.SkippedDatabases ?? [])

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Patroni.Raft.IntegrationTests.Backups;
 using Xunit;
 
@@ -110,6 +111,55 @@ public sealed class ProxyUpkeepTests
         await cluster.MustAsync("proxy", "remove", ProxyMachine.Address, "-c", b.File);
         Assert.Equal(1, (await proxy.TryUpdateAsync()).ExitCode);
         Assert.Equal("0", await b.SqlAsync("SELECT count(*) FROM pg_roles WHERE rolname ~ '^patroni_raft_proxy_'"));
+    });
+
+    [Fact]
+    public Task Only_the_operator_lowers_the_verification_for_another_certificate() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        using var proxy = new ProxyMachine(cluster);
+        await InitAsync(cluster, proxy, a);
+        Authority authority = await Authority.CreateAsync($"{cluster.Root}/own");
+        (string certificate, string key) = await authority.IssueAsync("server", "elsewhere", "serverAuth");
+
+        await a.SqlAsync($"ALTER SYSTEM SET ssl_key_file = '{key}'");
+        await a.SqlAsync($"ALTER SYSTEM SET ssl_cert_file = '{certificate}'");
+        await a.SqlAsync("SELECT pg_reload_conf()");
+        await Wait.UntilAsync("the update to notice the certificate",
+            async () => (await proxy.TryUpdateAsync()).Error.Contains("--ca-file") || ServerMode() != "verify-full");
+        await a.SqlAsync("DROP SCHEMA patroni_raft CASCADE");
+        await UpdateAsync(proxy);
+        Assert.Equal("verify-full", ServerMode());
+
+        await proxy.SetUpAsync("--ca-file", authority.Certificate);
+        Assert.Equal("verify-ca", ServerMode());
+        await proxy.AwaitAnswerAsync(proxy.PoolerPort, a);
+        await AssertIdleAsync(proxy, a);
+
+        await a.SqlAsync("ALTER SYSTEM RESET ALL");
+        await Wait.UntilAsync("the full verification", async () => (await proxy.TryUpdateAsync()).ExitCode == 0 && ServerMode() == "verify-full");
+
+        string ServerMode() => Regex.Match(File.ReadAllText($"{proxy.Directory}/pgbouncer.ini"), "server_tls_sslmode = (.*)").Groups[1].Value;
+    });
+
+    /// <summary>Only HAProxy 3.3 and later would expect the name localhost, which the checks send as their Host header.</summary>
+    [Fact]
+    public Task Proxy_finds_a_member_whose_own_certificate_lacks_localhost() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        using var proxy = new ProxyMachine(cluster);
+        Authority authority = await Authority.CreateAsync($"{cluster.Root}/own");
+        (string certificate, string key) = await authority.IssueAsync("api", "127.0.0.1", "serverAuth");
+        await cluster.MustAsync(["init", "main", "--no-start", .. a.Options]);
+        a.Edit($$"""{"restapi": {"certfile": "{{certificate}}", "keyfile": "{{key}}"}, "ctl": {"cacert": "{{authority.Certificate}}"} }""");
+        await cluster.InitAsync(a);
+
+        await proxy.SetUpAsync(["-c", a.File, "--ca-file", authority.Certificate, .. proxy.Options]);
+
+        // A new worker takes the member for a replica too, until a check has failed.
+        await proxy.AwaitLogAsync("main-is-replica/a is DOWN");
+        await Wait.UntilAsync("the primary", async () =>
+            (await Rest.SendAsync(HttpMethod.Get, $"http://{ProxyMachine.Address}:{proxy.StatusPort}/primary")).Status == 200);
     });
 
     private static async Task UpdateAsync(ProxyMachine proxy)
