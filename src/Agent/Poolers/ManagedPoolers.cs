@@ -10,7 +10,7 @@ using Patroni.Raft.StateMachine.State;
 namespace Patroni.Raft.Agent.Poolers;
 
 /// <summary>Adds the poolers from <c>proxy setup</c> to those of the node's file.</summary>
-internal static class ManagedPoolers
+public static class ManagedPoolers
 {
     /// <summary>All poolers of a node. Null if there is none.</summary>
     public static PoolerSettings? Of(NodeConfiguration node, ImmutableArray<ProxyHost> proxies)

@@ -1,11 +1,13 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Net.Sockets;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Agent.Poolers;
 
@@ -53,6 +55,17 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
     private const string Console = "pgbouncer", ShowConfig = "SHOW CONFIG", ShowDatabases = "SHOW DATABASES";
     private const int LostConnection = 2;
     private static readonly TimeSpan ConnectLimit = TimeSpan.FromSeconds(2), AnswerLimit = TimeSpan.FromSeconds(5);
+
+    /// <summary>The console of one of a node's poolers.</summary>
+    public static PgBouncer At(PoolerSettings settings, PostgresAddress host, string psql) => new(host, settings.UserOf(host), psql,
+        settings.Managed.TryGetValue(host, out Credentials? role) ? PoolerRoles.SecondNameOf(role.Username) : null);
+
+    /// <summary>The server sessions that serve a client now. One command lists both sides, so the pairs are consistent.</summary>
+    public async Task<(PgBouncerAnswer Answer, ImmutableArray<PooledSession> Sessions)> ReadSessionsAsync(CancellationToken cancellation)
+    {
+        PgBouncerAnswer answer = await OrderAsync(["SHOW SOCKETS"], AnswerLimit, cancellation);
+        return (answer, answer.Outcome == PgBouncerOutcome.Done ? PooledSession.Parse(answer.Text) : []);
+    }
 
     /// <summary>The databases that it has, when it answers and the user may pause them.</summary>
     public async Task<(PgBouncerAnswer Answer, ImmutableArray<PooledDatabase> Databases)> ReadDatabasesAsync(CancellationToken cancellation)

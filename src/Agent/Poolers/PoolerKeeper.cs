@@ -7,7 +7,6 @@ using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Logins;
-using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
@@ -209,8 +208,8 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         { IsTimeout = true }, []);
     }
 
-    private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.UserOf(host), instance.Settings.Binary("psql"),
-        settings.Managed.TryGetValue(host, out Credentials? role) ? PoolerRoles.SecondNameOf(role.Username) : null);
+    private PgBouncer At(PoolerSettings settings, PostgresAddress host) =>
+        PgBouncer.At(settings, host, instance.Settings.Binary("psql"));
 
     /// <summary>Whatever an order ends in is an answer: one that nobody hears of would be waited for for ever.</summary>
     private static async Task<PgBouncerAnswer> OfAsync(Func<Task<PgBouncerAnswer>> order)

@@ -42,6 +42,7 @@ internal static class HelpExamples
         "proxy setup --pgbouncer",
         "proxy setup --print",
         "proxy list",
+        "proxy sessions",
         "proxy update",
         "proxy remove 10.0.0.20",
         "tls show",

@@ -58,7 +58,7 @@ internal sealed class ProxyVerbs(ClientOptionSet client, Terminal terminal)
         var remove = new Command("remove", "Remove a proxy from the cluster. Run this on a member") { removed };
         remove.SetAction((parsed, stop) => RemoveAsync(parsed, NameOf(parsed.GetValue(removed), "ADDRESS")!, stop));
         return new("proxy", "Give applications one address, with HAProxy and PgBouncer")
-            { setup, ProxyListVerb.Create(client, terminal), update, remove };
+            { setup, ProxyListVerb.Create(client, terminal), ProxySessionsVerb.Create(client, terminal), update, remove };
     }
 
     private static string? NameOf(string? text, string option) => text is null || TlsSettings.IsName(text)

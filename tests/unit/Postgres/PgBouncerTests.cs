@@ -23,6 +23,20 @@ public sealed class PgBouncerTests : IDisposable
 
     private PostgresAddress Address => new("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port);
 
+    [Fact]
+    public void Sessions_pair_each_server_with_its_client_whatever_the_application_is_called()
+    {
+        string sockets = """
+            type|user|database|state|addr|port|ptr|link|remote_pid|application_name
+            C|app|shop|active|10.0.5.7|40001|0xc1|0xa1|0|two
+            lines|and a tab
+            C|app|shop|active|10.0.5.8|40002|0xc2||0|idle
+            S|app|shop|active|127.0.0.1|5000|0xa1|0xc1|4711|
+            S|app|shop|idle|127.0.0.1|5000|0xa2||4712|
+            """.Replace('|', '\t');
+        Assert.Equal(new(4711, new("10.0.5.7", 40001), "app", "shop"), Assert.Single(PooledSession.Parse(sockets)));
+    }
+
     /// <summary>A PgBouncer whose psql is a script.</summary>
     private PgBouncer With(string script, PostgresAddress? address = null)
     {
