@@ -13,7 +13,8 @@ class Proxy:
         self.host, self.directory = host, host.disk / "proxy"
         token = cluster.healthy().command("token").strip()
         printed = run(*host.prefix, host.program, "proxy", "setup", token, "--directory", self.directory, *options)
-        self.client = re.findall("Clients: (.*)", printed)[0] + " user=app password=app dbname=postgres"
+        # The last string is that of the pool, if the proxy has one.
+        self.client = re.findall(r"\(one host\): (.*)", printed)[-1] + " user=app password=app dbname=postgres"
         if "--pgbouncer" in options:
             host.launch("pgbouncer", self.directory / "pgbouncer.ini")
         self.start()

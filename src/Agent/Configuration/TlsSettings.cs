@@ -28,7 +28,10 @@ public static class TlsSettings
 
     /// <summary>The one address for clients: <c>tls.endpoint</c>, or else the first virtual IP. Null if there is neither.</summary>
     public static string? EndpointOf(NodeConfiguration node) =>
-        SettingReader.Text(node.Document.Find("tls.endpoint")) ?? node.Vip.Addresses.FirstOrDefault()?.Address.ToString();
+        SettingReader.Text(node.Document.Find("tls.endpoint")) ?? VirtualIpOf(node);
+
+    /// <summary>The first virtual IP, or null.</summary>
+    public static string? VirtualIpOf(NodeConfiguration node) => node.Vip.Addresses.FirstOrDefault()?.Address.ToString();
 
     internal static void Check(SettingMap document, ICollection<ConfigurationProblem> problems)
     {

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Effects;
@@ -113,9 +114,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Slots = view.Server is ServerStopped ? SlotPlan.OfStored(view) : output.Effects.OfType<MaintainSlots>().FirstOrDefault()?.Plan ?? SlotPlan.Of(view),
             Vip = parts.Addresses.View(now),
             CertificateTrouble = voter.Certificates.Trouble,
-            ClientAddress = view.State.Proxies is [var proxy, ..] ? new(proxy.Endpoint, proxy.ClientPort())
-                : TlsSettings.EndpointOf(voter.Configuration.Current) is { } endpoint ? new(endpoint, view.Report.Port)
-                : null,
+            ClientAddress = ClientAddresses.SingleOf(voter.Configuration.Current, view.Report.Port, view.State),
             Site = SiteView.Of(view, seen.Status),
             Rule = decided.Rule,
             Reason = decided.Reason,

@@ -25,10 +25,11 @@ public sealed record TlsRequest(
 /// <param name="IsRequired">Whether the node requires TLS, also if it has lost its state.</param>
 /// <param name="Configuration">The dynamic configuration as JSON, on request. It can contain secrets.</param>
 /// <param name="Proxies">The hosts from <c>proxy setup</c>.</param>
+/// <param name="VirtualIp">The first virtual IP. Null from version 0.6.0.</param>
 public sealed record TlsReply(
     IReadOnlyList<TlsMember> Members, TlsState? State = null, string? Certificate = null, string? Refusal = null, string? Pending = null,
     bool HasOwnCertificate = false, string? VirtualAddress = null, bool IsRequired = false, string? Configuration = null,
-    IReadOnlyList<ProxyHost>? Proxies = null);
+    IReadOnlyList<ProxyHost>? Proxies = null, string? VirtualIp = null);
 
 /// <summary>A node, with the address of its PostgreSQL if that is known.</summary>
 public sealed record TlsMember(string Name, string ApiUrl, bool IsWitness, string? Host = null, int? Port = null);

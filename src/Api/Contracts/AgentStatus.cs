@@ -36,7 +36,7 @@ public sealed record AgentStatus(
     [Doc("The client connections of PostgreSQL.")] int? Connections = null,
     int? MaxConnections = null,
     [Doc("The free space for the data or for the WAL, whichever is less.")] long? FreeBytes = null,
-    [Doc("host:port for applications: a proxy, the endpoint or the virtual IP.")] string? ClientAddress = null);
+    [Doc("host:port for applications: the endpoint or the virtual IP. Never a single proxy.")] string? ClientAddress = null);
 
 /// <summary>The effective timings in seconds. <c>fitted</c> explains a difference from the configured values.</summary>
 public sealed record TimingsInfo(

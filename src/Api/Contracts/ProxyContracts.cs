@@ -21,6 +21,9 @@ public sealed record ProxyRequest(
     /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each password that the proxy has stored.</summary>
     public IReadOnlyList<string>? Fingerprints { get; init; }
 
+    /// <summary>HAProxy's port for the replicas. It is 0 from version 0.6.0.</summary>
+    public int ReplicaPort { get; init; }
+
     /// <summary>Whether the request is from <c>proxy update</c>. Only the leader answers it, and not during an operation.</summary>
     public bool IsUnattended { get; init; }
 }
@@ -43,6 +46,9 @@ public sealed record ProxyReply(
 
     /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each of the member's Raft passwords. Null from version 0.5.0.</summary>
     public IReadOnlyList<string>? Fingerprints { get; init; }
+
+    /// <summary>The first virtual IP of the cluster. Null from an agent of version 0.6.0.</summary>
+    public string? VirtualIp { get; init; }
 
     /// <summary>Only for a proxy with PgBouncer, and only if the member's PostgreSQL answers.</summary>
     public PooledServer? Server { get; init; }

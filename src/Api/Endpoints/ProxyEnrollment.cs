@@ -67,7 +67,7 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
     {
         if (!TlsSettings.IsName(request.Address) || (request.Endpoint is { } name && !TlsSettings.IsName(name)))
             return (400, $"The address and the endpoint must each be {TlsSettings.NameRule}.");
-        int[] ports = [request.Port, request.StatusPort, request.PoolerPort];
+        int[] ports = [request.Port, request.ReplicaPort, request.StatusPort, request.PoolerPort];
         if (!Enum.IsDefined(request.Step) || ports.Any(static port => port is < 0 or > ushort.MaxValue))
             return (400, "The request has an invalid step or port.");
         if (state.FeatureLevel < ProxyRules.Level)
@@ -132,13 +132,18 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         string endpoint = request.Endpoint ?? ProxyRules.Find(state, request.Address)?.Endpoint
             ?? SettingReader.Text(node.Configuration.Document.Find("tls.endpoint"))?.ToLowerInvariant() ?? request.Address;
         string?[] authorities = [tls?.Signer.Certificate, tls?.Next?.Certificate, tls?.Previous];
+        ProxyHost host = new(request.Address, request.Port, request.StatusPort, request.PoolerPort, endpoint,
+            [.. members.Select(ProxyRules.AddressesOf)], [.. authorities.OfType<string>().Select(ProxyRules.DigestOf)]);
         return new(
-            new(request.Address, request.Port, request.StatusPort, request.PoolerPort, endpoint,
-                [.. members.Select(ProxyRules.AddressesOf)], [.. authorities.OfType<string>().Select(ProxyRules.DigestOf)]),
+            state.FeatureLevel < FeatureLevels.ProfileLevel ? host : host with { ReplicaPort = request.ReplicaPort },
             [.. members.Select(static one => new ProxyMember(one.Name.Value, one.Report.Host, one.Report.Port, one.Report.ApiUrl))],
             tls?.Roots() ?? "", tls?.Mode == TlsMode.Required, members.Any(static one => one.Report.HasOwnCertificate),
             state.IsStandbyCluster, node.Postgres!.Database)
-        { Registered = state.Proxies ?? [], Fingerprints = ProxySecrets.Fingerprints(security) };
+        {
+            Registered = state.Proxies ?? [],
+            Fingerprints = ProxySecrets.Fingerprints(security),
+            VirtualIp = TlsSettings.VirtualIpOf(node.Configuration),
+        };
     }
 
     private async Task<PooledServer?> SurveyAsync()

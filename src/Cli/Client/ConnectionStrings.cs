@@ -1,6 +1,5 @@
-using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Agent.Tls;
-using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Client;
 
@@ -14,94 +13,139 @@ internal enum ServerTrust
     Verified,
 }
 
-/// <summary>Connection strings that find the primary. None of their timeouts can cancel a commit on a cut-off primary.</summary>
-internal sealed record ConnectionStrings(IReadOnlyList<HostPort> Servers, ServerTrust Tls)
+/// <summary>What a client gets from a connection string.</summary>
+internal enum ClientUse
 {
-    public static readonly string[] Drivers = ["libpq", "jdbc", "npgsql", "node-postgres"];
+    /// <summary>A session of its own on the primary.</summary>
+    Session,
+    /// <summary>PgBouncer, behind which a client keeps no state between transactions.</summary>
+    Pool,
+    /// <summary>A session of its own on a replica. Without a replica, it can be on the primary.</summary>
+    Reading,
+}
+
+/// <summary>The connection strings of one route. None of their timeouts can cancel a commit on a cut-off primary.</summary>
+internal sealed record ConnectionStrings(ClientRoute Route, ServerTrust Tls, ClientUse Use = ClientUse.Session)
+{
+    public const string OneHostDriver = "node-postgres";
+
+    public const string PoolRules = "Clients of the pool share server sessions. They must not use SET (use SET LOCAL), session "
+        + "advisory locks, LISTEN, PREPARE, temporary tables, WITH HOLD cursors or a search_path in the connection string. "
+        + "Never run dumps or migrations through the pool.";
 
     /// <summary>The seconds that a statement may take before the client gives up.</summary>
     public const int StatementSeconds = 30;
 
-    /// <summary>Whether the server is PgBouncer, behind which a session keeps no state between transactions.</summary>
-    public bool IsPooled { get; init; }
+    public static readonly string[] Drivers = ["libpq", "jdbc", "npgsql", OneHostDriver];
 
-    /// <summary>Whether the server is a proxy, which holds a new connection during a pause or a failover.</summary>
-    private bool IsProxy { get; init; }
+    private const string WayAround =
+        "Run a proxy on each application server, or put a load balancer in front of several proxies; see docs/connecting.md.";
 
-    private int ConnectSeconds => IsProxy ? 15 : 2;
+    /// <summary>Why the string does not survive the loss of any one host, and the next step. Null if it does.</summary>
+    public string? OneHostWarning => Route switch
+    {
+        { Kind: RouteKind.OneProxy, Servers: [var proxy] } =>
+            $"This string names only the proxy at {proxy.Host}, which is a single point of failure. {WayAround}",
+        { Kind: RouteKind.Members, Servers: [var member] } =>
+            $"This string names only the member at {member.Host}, which is a single point of failure. "
+                + "Print it again after you have added members.",
+        _ => null,
+    };
 
-    private string Hosts => string.Join(',', Servers);
+    /// <summary>A proxy holds a new connection during a pause or a failover.</summary>
+    private int ConnectSeconds => Route.Kind is RouteKind.OneProxy or RouteKind.SharedProxies ? 15 : 2;
 
-    private string[] TlsOptions => Tls switch
+    private string Hosts => string.Join(',', Route.Servers);
+
+    private bool IsReading => Use == ClientUse.Reading;
+
+    /// <summary>The trust in PostgreSQL's certificate, which clients also see through HAProxy.</summary>
+    public static ServerTrust TrustOf(bool hasManagedTls, bool hasOwnCertificate) =>
+        !hasManagedTls ? ServerTrust.Unknown : hasOwnCertificate ? ServerTrust.Encrypted : ServerTrust.Verified;
+
+    public static ServerTrust TrustOf(TlsReply cluster) => TrustOf(cluster.State is not null, cluster.HasOwnCertificate);
+
+    /// <summary>The options of libpq and JDBC.</summary>
+    public static string[] OptionsOf(ServerTrust tls) => tls switch
     {
         ServerTrust.Verified => ["sslmode=verify-full", "sslrootcert=ca.crt"],
         ServerTrust.Encrypted => ["sslmode=require"],
         _ => [],
     };
 
-    public static ConnectionStrings Of(TlsReply cluster, bool pooled = true) =>
-        cluster.Proxies is [var proxy, ..] ? Of(proxy, cluster.HasOwnCertificate, pooled) : OfMembers(cluster);
+    /// <exception cref="CliException">The pool is wanted, and the cluster has none.</exception>
+    public static ConnectionStrings Of(TlsReply cluster, ClientUse use = ClientUse.Session, bool needsOneHost = false)
+    {
+        ClientAddresses addresses = ClientAddresses.Of(cluster);
+        if (use == ClientUse.Session) return new(addresses.ToPrimary(needsOneHost), TrustOf(cluster));
+        if (use == ClientUse.Reading) return new(addresses.ToReplicas(needsOneHost), TrustOf(cluster), use);
 
-    /// <summary>Without <paramref name="pooled"/>, the string bypasses PgBouncer, which would pass a session's settings on to other clients.</summary>
-    public static ConnectionStrings Of(ProxyHost proxy, bool hasOwnCertificate, bool pooled = true) =>
-        OfProxy(pooled ? proxy : proxy with { PoolerPort = 0 }, hasOwnCertificate);
+        ClientRoute pool = addresses.ToPool() ?? throw new CliException(
+            "The cluster has no proxy with PgBouncer. Omit --pooled, or run 'patroni-raft proxy setup --pgbouncer' on a proxy host.");
+        // PgBouncer shows a managed certificate, whichever certificate PostgreSQL has.
+        bool hasCertificates = addresses.Proxies.All(static proxy => proxy.PoolerPort == 0 || !proxy.Authorities.IsEmpty);
+        return new(pool, TrustOf(hasCertificates, hasOwnCertificate: false), use);
+    }
 
-    private static ConnectionStrings OfProxy(ProxyHost proxy, bool hasOwnCertificate) => new(
-        [new(proxy.Endpoint, proxy.ClientPort())],
-        proxy.Authorities.IsEmpty ? ServerTrust.Unknown
-        : hasOwnCertificate && proxy.PoolerPort == 0 ? ServerTrust.Encrypted
-        : ServerTrust.Verified)
-    { IsProxy = true, IsPooled = proxy.PoolerPort != 0 };
-
-    private static ConnectionStrings OfMembers(TlsReply cluster) => new(
-        [.. cluster.Members.Where(static member => member is { Host.Length: > 0, Port: not null })
-            .Select(member => new HostPort(cluster.VirtualAddress ?? member.Host!, member.Port!.Value)).Distinct()],
-        cluster.State is null ? ServerTrust.Unknown : cluster.HasOwnCertificate ? ServerTrust.Encrypted : ServerTrust.Verified);
-
-    /// <exception cref="CliException">The driver cannot find the primary of this cluster.</exception>
+    /// <exception cref="CliException">The driver cannot use this route.</exception>
     public string For(string driver, long ttlMs) => driver switch
     {
-        "jdbc" => $"jdbc:postgresql://{Hosts}/?"
-            + string.Join('&', ["targetServerType=primary", $"connectTimeout={ConnectSeconds}", $"socketTimeout={StatementSeconds}", .. TlsOptions])
-            + (IsPooled ? "&prepareThreshold=0" : ""),
+        "jdbc" => Jdbc(),
         "npgsql" => Npgsql(ttlMs),
-        "node-postgres" => NodePostgres(),
+        OneHostDriver => NodePostgres(),
         _ => Libpq(),
     };
 
     /// <summary>A lost host sends no reset, so without the timeouts a client would wait long after the failover.</summary>
     public string Libpq()
     {
-        int[] ports = [.. Servers.Select(static server => server.Port)];
+        int[] ports = [.. Route.Servers.Select(static server => server.Port)];
+        // Behind a proxy, prefer-standby would connect twice whenever the port falls back to the primary.
+        string role = !IsReading ? "read-write" : ports.Length > 1 ? "prefer-standby" : "any";
         return string.Join(' ',
         [
-            $"host={string.Join(',', Servers.Select(static server => server.Host))}",
+            $"host={string.Join(',', Route.Servers.Select(static server => server.Host))}",
             $"port={string.Join(',', ports.Distinct().Count() == 1 ? ports[..1] : ports)}",
-            $"target_session_attrs=read-write connect_timeout={ConnectSeconds}",
+            $"target_session_attrs={role} connect_timeout={ConnectSeconds}",
             "keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=8000",
-            .. TlsOptions,
+            .. OptionsOf(Tls),
         ]);
     }
 
+    private string Jdbc()
+    {
+        string role = !IsReading ? "primary" : Route.Servers.Count > 1 ? "preferSecondary&loadBalanceHosts=true" : "any";
+        return $"jdbc:postgresql://{Hosts}/?"
+            + string.Join('&',
+                [$"targetServerType={role}", $"connectTimeout={ConnectSeconds}", $"socketTimeout={StatementSeconds}", .. OptionsOf(Tls)])
+            + (Use == ClientUse.Pool ? "&prepareThreshold=0" : "");
+    }
+
     /// <summary>Npgsql cancels at its timeout, which must therefore outlast the lease. It selects a role only among several hosts.</summary>
-    private string Npgsql(long ttlMs) =>
-        $"Host={Hosts};Timeout={ConnectSeconds};Command Timeout={StatementSeconds + ((ttlMs + 999) / 1000)};Cancellation Timeout=-1"
-        + (Servers.Count > 1 ? ";Target Session Attributes=primary;Host Recheck Seconds=1" : "")
-        + (IsPooled ? ";No Reset On Close=true" : "")
-        + Tls switch
-        {
-            ServerTrust.Verified => ";SSL Mode=VerifyFull;Root Certificate=ca.crt",
-            ServerTrust.Encrypted => ";SSL Mode=Require",
-            _ => "",
-        };
+    private string Npgsql(long ttlMs)
+    {
+        string role = IsReading ? "prefer-standby;Load Balance Hosts=true" : "primary";
+        return $"Host={Hosts};Timeout={ConnectSeconds};Command Timeout={StatementSeconds + ((ttlMs + 999) / 1000)};Cancellation Timeout=-1"
+            + (Route.Servers.Count > 1 ? $";Target Session Attributes={role};Host Recheck Seconds=1" : "")
+            + (Use == ClientUse.Pool ? ";No Reset On Close=true" : "")
+            + Tls switch
+            {
+                ServerTrust.Verified => ";SSL Mode=VerifyFull;Root Certificate=ca.crt",
+                ServerTrust.Encrypted => ";SSL Mode=Require",
+                _ => "",
+            };
+    }
 
     private string NodePostgres()
     {
-        if (Servers.Count > 1)
-            throw new CliException("node-postgres connects to one host only. Add an endpoint or a virtual IP; see docs/connecting.md. "
-                + "In a sandbox, use SANDBOX_PRIMARY_URL.");
+        if (Route.Servers.Count > 1)
+        {
+            throw new CliException("node-postgres connects to one host only, and any one member would be a single point of failure. "
+                + $"{(IsReading ? "Set up a proxy, or update it with 'patroni-raft proxy setup'" : "Add a virtual IP, or a proxy on each application server")}; "
+                + "see docs/connecting.md. In a sandbox, use SANDBOX_PRIMARY_URL.");
+        }
         // In this driver, sslmode=require verifies the certificate.
-        string[] tls = Tls == ServerTrust.Encrypted ? ["sslmode=no-verify"] : TlsOptions;
+        string[] tls = Tls == ServerTrust.Encrypted ? ["sslmode=no-verify"] : OptionsOf(Tls);
         return $"postgresql://{Hosts}/?" + string.Join('&', [$"query_timeout={StatementSeconds * 1000}", .. tls]);
     }
 }

@@ -61,7 +61,7 @@ internal sealed record ProxyPlan(
     public bool HasModernPooler() => PoolerVersion >= new Version(1, 21);
 
     public ProxyRequest Request(ProxyStep step) =>
-        new(step, Address, Port, StatusPort, PoolerPort, InAllDatabases: !HasModernPooler());
+        new(step, Address, Port, StatusPort, PoolerPort, InAllDatabases: !HasModernPooler()) { ReplicaPort = ReplicaPort };
 
     /// <summary>Version 0.5.0 stored only <see cref="Token"/>.</summary>
     public JoinToken[] ParseTokens() => [.. (Tokens ?? [Token]).Select(JoinToken.Parse).OfType<JoinToken>()];

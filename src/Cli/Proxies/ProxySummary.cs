@@ -1,3 +1,5 @@
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 
@@ -7,6 +9,12 @@ namespace Patroni.Raft.Cli.Proxies;
 internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
 {
     private readonly ProxyPlan plan = files.Plan;
+
+    /// <summary>The reply lists the proxies as they were before this registration.</summary>
+    private ClientAddresses Addresses => new(
+        [.. cluster.Members.Select(static member => new HostPort(member.Host, member.Port))], Endpoint: null, cluster.VirtualIp,
+        [.. (cluster.Registered ?? []).Select(proxy => proxy.Address == plan.Address ? cluster.Host : proxy)
+            .Append(cluster.Host).DistinctBy(static proxy => proxy.Address)]);
 
     public void Print(Terminal terminal)
     {
@@ -19,9 +27,7 @@ internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
         yield return $"The proxy at {plan.Address} has the members {string.Join(", ", cluster.Members.Select(static one => one.Name))}.";
         yield return $"  HAProxy: port {plan.Port} for the primary, port {plan.ReplicaPort} for the replicas, /ready on port {plan.StatusPort}";
         if (plan.PoolerPort != 0) yield return $"  PgBouncer: port {plan.PoolerPort}. Its clients wait during a switchover";
-        yield return $"  Clients: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate).Libpq()}";
-        if (plan.PoolerPort != 0)
-            yield return $"  Dumps and migrations: {ConnectionStrings.Of(cluster.Host, cluster.HasOwnCertificate, pooled: false).Libpq()}";
+        foreach (string line in Strings()) yield return $"  {line}";
         if (ProxyTimer.FilesFor(files).Length > 0) yield return $"  Updates: automatic, by {ProxyTimer.Unit}.timer";
         else if (files.Services.Any(static service => service.IsShared))
         {
@@ -40,9 +46,34 @@ internal sealed class ProxySummary(ProxyFiles files, ProxyReply cluster)
             + "Give --directory again whenever you run 'proxy setup' or 'proxy update'.";
     }
 
+    private IEnumerable<string> Strings()
+    {
+        bool hasManagedTls = cluster.Roots.Length > 0;
+        ServerTrust trust = ConnectionStrings.TrustOf(hasManagedTls, cluster.HasOwnCertificate);
+        yield return $"Clients: {new ConnectionStrings(Addresses.ToPrimary(), trust).Libpq()}";
+        yield return $"This proxy (one host): {new ConnectionStrings(OwnRoute(plan.Port), trust).Libpq()}";
+        if (plan.PoolerPort == 0) yield break;
+
+        ServerTrust poolTrust = ConnectionStrings.TrustOf(hasManagedTls, hasOwnCertificate: false);
+        yield return $"Its pool (one host): {new ConnectionStrings(OwnRoute(plan.PoolerPort), poolTrust, ClientUse.Pool).Libpq()}";
+        yield return ConnectionStrings.PoolRules;
+
+        ClientRoute OwnRoute(int port) => new(RouteKind.OneProxy, [new(plan.Address, port)]);
+    }
+
     private IEnumerable<string> Warnings()
     {
+        if (cluster.Host.Endpoint != plan.Address && Addresses.ToPrimary().Kind != RouteKind.SharedProxies)
+        {
+            yield return $"{cluster.Host.Endpoint} leads to only one proxy, which is a single point of failure. The string for clients "
+                + "will name it when two proxies on other addresses have that --endpoint and the same --port.";
+        }
         if (files.Pooler(cluster) is not { } pooler) yield break;
+        if (cluster is { Roots.Length: > 0, HasOwnCertificate: true } && plan.OwnRoots.Length == 0)
+        {
+            yield return "PgBouncer does not verify PostgreSQL, because a member has a certificate of its own. "
+                + "Give its CA with --ca-file. If that certificate is not intended, run 'patroni-raft doctor' on a member.";
+        }
         if (cluster.Roots.Length == 0) yield return "PgBouncer offers no TLS. Run 'patroni-raft tls enable', and repeat this command.";
         if (!plan.HasModernPooler())
         {

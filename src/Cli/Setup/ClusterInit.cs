@@ -228,9 +228,15 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         if (request.Endpoint is { } endpoint) yield return $"Endpoint: {endpoint}. PostgreSQL and the REST API listen on all addresses.";
         if (node.Tls is null) yield break;
         // An adopted server may keep its own certificate.
-        yield return TlsSettings.EndpointOf(node) is { } address && !adopts
-            ? $"Clients: {new ConnectionStrings([new(address, node.Postgresql!.ConnectAddress.Port)], ServerTrust.Verified).Libpq()}"
-            : "Clients: when all nodes have joined, 'patroni-raft tls show' prints the connection string.";
+        if (TlsSettings.EndpointOf(node) is not { } address || adopts)
+        {
+            yield return "Clients: when all nodes have joined, 'patroni-raft tls show' prints the connection string.";
+            yield break;
+        }
+
+        ClientRoute route = new(RouteKind.FloatingAddress, [new(address, node.Postgresql!.ConnectAddress.Port)]);
+        yield return $"Clients: {new ConnectionStrings(route, ServerTrust.Verified).Libpq()}";
+        if (request.Endpoint is not null) yield return "With proxies behind the endpoint, use the string that 'patroni-raft tls show' prints then.";
     }
 
     private void PrintTuning(NodeConfiguration node, int major)

@@ -52,13 +52,15 @@ internal static class TlsVerbs
     private static void Show(TlsReply cluster, Terminal terminal)
     {
         TlsState state = cluster.State ?? throw new CliException(NotEnabled);
-        string connection = ConnectionStrings.Of(cluster).Libpq();
+        ConnectionStrings strings = ConnectionStrings.Of(cluster);
+        string connection = strings.Libpq();
         terminal.Output.Write(state.Roots());
         terminal.Error.WriteLine(cluster.HasOwnCertificate
             ? "PostgreSQL has its own certificates, so this CA is only for the REST API. Connect with:\n"
                 + $"  {connection}\n"
                 + "That encrypts, but does not verify the server. For sslmode=verify-full, use the CA of your own certificates."
             : $"Save the CA as ca.crt on each client, and connect with:\n  {connection}");
+        if (strings.OneHostWarning is { } warning) terminal.Error.WriteLine($"Warning: {warning}");
         if (state.ContinueRotation() is not null) terminal.Error.WriteLine($"The CA is being replaced. {FinishAdvice}");
     }
 

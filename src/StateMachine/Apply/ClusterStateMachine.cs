@@ -111,7 +111,7 @@ public static partial class ClusterStateMachine
         CommandTag.SetArchiveState => SetArchive(context, (SetArchiveState)c),
         CommandTag.RecordBackup or CommandTag.RecordBackupWithFinding => BackupHandlers.Record(context, (RecordBackup)c),
         CommandTag.ReportWitness => RecordWitness(context, (ReportWitness)c),
-        CommandTag.SetProxy => ProxyHandlers.Set(context, (SetProxy)c),
+        CommandTag.SetProxy or CommandTag.SetProxyWithReplicaPort => ProxyHandlers.Set(context, (SetProxy)c),
         CommandTag.RemoveProxy => ProxyHandlers.Remove(context, (RemoveProxy)c),
         CommandTag.RecordConnection => RecordConnection(context, (RecordConnection)c),
         CommandTag.AnswerConnection => AnswerConnection(context, (AnswerConnection)c),

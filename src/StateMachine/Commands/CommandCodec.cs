@@ -176,6 +176,7 @@ public static class CommandCodec
         CommandTag.RecordBackupWithFinding => RecordBackup.ReadWithFinding(ref r),
         CommandTag.ReportWitness => ReportWitness.Read(ref r),
         CommandTag.SetProxy => SetProxy.Read(ref r),
+        CommandTag.SetProxyWithReplicaPort => SetProxy.ReadWithReplicaPort(ref r),
         CommandTag.RemoveProxy => RemoveProxy.Read(ref r),
         CommandTag.RecordConnection => RecordConnection.Read(ref r),
         CommandTag.AnswerConnection => AnswerConnection.Read(ref r),

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Members;
 
@@ -45,8 +46,13 @@ public sealed record ClientPath(PathKind Kind, string Host, int Port = 0)
         IEnumerable<ClientPath> balancers =
             from proxy in proxies
             where ProxyRules.Find(state, proxy.Endpoint) is null
-            select new ClientPath(PathKind.Balancer, proxy.Endpoint, proxy.ClientPort());
+            from port in PortsOf(proxy)
+            select new ClientPath(PathKind.Balancer, proxy.Endpoint, port);
         return proxies.Select(static proxy => new ClientPath(PathKind.Proxy, proxy.Address, proxy.ClientPort())).Union(balancers);
+
+        // A load balancer forwards each port separately, and the default connection string has HAProxy's.
+        int[] PortsOf(ProxyHost proxy) =>
+            state.FeatureLevel < FeatureLevels.ProfileLevel ? [proxy.ClientPort()] : [proxy.ClientPort(), proxy.Port];
     }
 }
 

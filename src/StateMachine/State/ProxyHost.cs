@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json.Serialization;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.State;
@@ -15,12 +16,17 @@ public sealed record ProxyHost(
     string Address, int Port, int StatusPort, int PoolerPort, string Endpoint,
     ImmutableArray<string> Servers, ImmutableArray<string> Authorities)
 {
-    /// <summary>The port for applications.</summary>
+    /// <summary>HAProxy's port for the replicas. It is 0 for a proxy that was registered before feature level 11.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int ReplicaPort { get; init; }
+
+    /// <summary>The port whose connections pass through all programs of the proxy.</summary>
     public int ClientPort() => PoolerPort == 0 ? Port : PoolerPort;
 
     /// <summary>A digest of this record. A running HAProxy shows the digest of the record that it was configured from.</summary>
     public string Version() => StableHash.Of(
-        $"{Address} {Port} {StatusPort} {PoolerPort} {Endpoint} {string.Join(' ', Servers.Concat(Authorities))}").ToString("x8");
+        $"{Address} {Port} {StatusPort} {PoolerPort} {Endpoint} {string.Join(' ', Servers.Concat(Authorities))}"
+        + (ReplicaPort == 0 ? "" : $" {ReplicaPort}")).ToString("x8");
 }
 
 /// <summary>A proxy was set up, updated or removed.</summary>

@@ -32,4 +32,5 @@ internal enum CommandTag : byte
     RecordBackupWithFinding = 208,
     // Kinds of feature level 11.
     ReportSubscription = 232,
+    SetProxyWithReplicaPort = 240,
 }

@@ -19,7 +19,7 @@ internal sealed class DriftCluster(SetupCluster setup) : IDisposable
     /// <summary>The last answer to <c>GET /cluster</c>.</summary>
     public JsonNode? Seen { get; private set; }
 
-    /// <summary>The connection string that <c>dsn</c> advertises to applications, with their credentials.</summary>
+    /// <summary>The connection string that <c>dsn --pooled</c> advertises to applications, with their credentials.</summary>
     public string Application { get; private set; } = "";
 
     public async Task StartAsync()
@@ -36,7 +36,7 @@ internal sealed class DriftCluster(SetupCluster setup) : IDisposable
         }
         await setup.SetUpAsync(first.Node, "--repo", $"{setup.Root}/repository", "--force");
         await proxy.SetUpAsync([await setup.TokenAsync(first.Node), .. proxy.Options]);
-        (Application, unpooled) = (await AdvertisedAsync(), await AdvertisedAsync("--unpooled"));
+        (Application, unpooled) = (await AdvertisedAsync("--pooled"), await AdvertisedAsync());
 
         // An address is monitored only after it has worked. No application has used PgBouncer yet, so this session is the agents'.
         await first.UntilAsync("""[ $(sql "SELECT count(*) FROM pg_stat_activity WHERE usename ~ '^patroni_raft_proxy_' AND state = 'idle'") != 0 ]""");

@@ -28,11 +28,17 @@ public sealed class ProxyRoutingTests
         b.Signal(ProcessControl.SigCont);
         await b.IsQuorumStandbyAsync();
 
+        string printed = (await cluster.MustAsync("dsn", "--driver", "libpq", "-c", a.File)).Output.Trim();
         await cluster.SetAsync(a, "ttl=9");
         a.Signal(ProcessControl.SigStop);
         await AssertEndsAsync(writer);
         await Wait.UntilAsync("a new primary behind the proxy",
             async () => (await proxy.PsqlAsync(proxy.Port, "SELECT pg_is_in_recovery()")).Output == "f\n");
+
+        // The printed string depends on neither the proxy nor the lost primary.
+        Assert.DoesNotContain(ProxyMachine.Address, printed);
+        await Wait.UntilAsync("a new primary at the printed address", async () =>
+            (await TlsClients.PsqlAsync(a, $"{printed} sslrootcert={TlsClients.RootsOf(a)}", "SELECT pg_is_in_recovery()")).Output == "f\n");
     });
 
     [Fact]

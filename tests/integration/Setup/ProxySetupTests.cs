@@ -1,7 +1,9 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Npgsql;
 using Patroni.Raft.IntegrationTests.Backups;
 using Xunit;
 
@@ -27,6 +29,8 @@ public sealed class ProxySetupTests
         await CheckLoginsAsync(proxy, a);
         await CheckPoolsAsync(proxy, a);
         await CheckDumpAsync(cluster, proxy, a);
+        await CheckOwnSessionsAsync(cluster, a);
+        await CheckClientAddressAsync(cluster, proxy, a);
 
         await cluster.MustAsync(["join", join, .. b.Options]);
         await Wait.UntilAsync("the report of the missing member", async () => (await a.GetAsync("/cluster")).Body.Contains("addresses of b"));
@@ -35,7 +39,11 @@ public sealed class ProxySetupTests
         await proxy.AwaitAnswerAsync(proxy.ReplicaPort, b);
         await b.IsQuorumStandbyAsync();
 
-        string application = (await cluster.MustAsync("dsn", "--driver", "npgsql", "-c", a.File)).Output.Trim();
+        await CheckAddressesAsync(cluster, proxy, a, b);
+
+        Printed pool = await cluster.MustAsync("dsn", "--driver", "npgsql", "--pooled", "-c", a.File);
+        Assert.All(["advisory locks", "single point of failure"], notice => Assert.Contains(notice, pool.Error));
+        string application = pool.Output.Trim();
         Assert.Contains($"{ProxyMachine.Address}:{proxy.PoolerPort};Timeout=15;", application);
         await using (var writer = new Writer(
             [$"{application};Root Certificate={TlsClients.RootsOf(a)};Username=app;Password=app;Timeout=60;Command Timeout=120"],
@@ -66,6 +74,7 @@ public sealed class ProxySetupTests
         await Wait.UntilAsync("/ready to fail with a hung PgBouncer", async () =>
             await Rest.SendAsync(HttpMethod.Get, $"http://{ProxyMachine.Address}:{proxy.StatusPort}/ready") is { Status: 503 });
         await cluster.RefusedAsync("restart or stop that PgBouncer", "switchover", "--candidate", "a", "--force", "-c", b.File);
+        await cluster.RefusedAsync("are missing", "proxy", "sessions", "-c", b.File);
         await proxy.SignalPoolerAsync("CONT");
 
         await cluster.MustAsync("proxy", "remove", ProxyMachine.Address, "-c", a.File);
@@ -130,11 +139,72 @@ public sealed class ProxySetupTests
     private static async Task CheckDumpAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode member)
     {
         string unpooled = (await cluster.MustAsync("dsn", "--driver", "libpq", "--unpooled", "-c", member.File)).Output.Trim();
-        Assert.Contains($"Dumps and migrations: {unpooled}\n", (await proxy.TryAsync()).Output);
+        Assert.Contains($"Clients: {unpooled}\n", (await proxy.TryAsync()).Output);
         string dump = await Shell.MustAsync($"{Product.PostgresBinaries}/pg_dump", "--exclude-schema=patroni_raft",
             $"{unpooled} sslrootcert={cluster.Root}/ca.crt dbname=app user=app password=app");
         Assert.Contains("CREATE TABLE public.written", dump);
         Assert.Equal("0\n", (await proxy.PsqlAsync(proxy.PoolerPort, "SELECT count(*) FROM written")).Output);
+    }
+
+    /// <summary>In a transaction pool, both clients would use the same server session.</summary>
+    private static async Task CheckOwnSessionsAsync(SetupCluster cluster, SetupNode member)
+    {
+        string printed = await NpgsqlStringAsync(cluster, member);
+        await using NpgsqlConnection first = new(printed), second = new(printed);
+        await first.OpenAsync();
+        await second.OpenAsync();
+        await ScalarAsync(first, "SELECT set_config('app.tenant', 'a', false), pg_advisory_lock(1)");
+        Assert.Equal(true, await ScalarAsync(second, "SELECT current_setting('app.tenant', true) IS NULL AND NOT pg_try_advisory_lock(1)"));
+    }
+
+    private static async Task CheckClientAddressAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode member)
+    {
+        await using NpgsqlConnection session = await proxy.OpenAsync(proxy.PoolerPort);
+        await using NpgsqlTransaction transaction = await session.BeginTransactionAsync();
+        object? process = await ScalarAsync(session, "SELECT pg_backend_pid()");
+
+        string listed = (await cluster.MustAsync("proxy", "sessions", "-c", member.File)).Output;
+
+        Match row = Regex.Match(listed, $@"\| {process} +\| 127\.0\.0\.1:(\d+) +\| app +\| app ");
+        Assert.True(row.Success, listed);
+        Assert.Contains(IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpConnections(),
+            one => one.RemoteEndPoint.Port == proxy.PoolerPort && $"{one.LocalEndPoint.Port}" == row.Groups[1].Value);
+    }
+
+    private static async Task CheckAddressesAsync(SetupCluster cluster, ProxyMachine proxy, SetupNode primary, SetupNode replica)
+    {
+        foreach ((string role, SetupNode server) in new[] { ("primary", primary), ("replica", replica) })
+        {
+            Printed libpq = await cluster.MustAsync("dsn", "--driver", "libpq", "--role", role, "-c", primary.File);
+            Assert.Equal(("", false), (libpq.Error, libpq.Output.Contains(ProxyMachine.Address)));
+            Assert.Equal($"{server.Port}\n", (await TlsClients.PsqlAsync(primary,
+                $"{libpq.Output.Trim()} sslrootcert={TlsClients.RootsOf(primary)} connect_timeout=60", "SHOW port")).Output);
+
+            await using var session = new NpgsqlConnection(await NpgsqlStringAsync(cluster, primary, "--role", role));
+            await session.OpenAsync();
+            Assert.Equal(server.Port, await ScalarAsync(session, "SELECT inet_server_port()"));
+
+            string uri = (await cluster.MustAsync("dsn", "--all", "--role", role, "-c", primary.File)).Output.Trim();
+            Assert.EndsWith("&sslmode=verify-full&sslrootcert=ca.crt", uri);
+            Assert.Equal($"{server.Port}\n", await Shell.MustAsync($"{Product.PostgresBinaries}/psql",
+                $"{uri.Replace("ca.crt", TlsClients.RootsOf(primary))}&user=app&password=app", "-XAtc", "SHOW port"));
+        }
+
+        Printed oneHost = await cluster.MustAsync("dsn", "--driver", "node-postgres", "--role", "replica", "-c", primary.File);
+        Assert.StartsWith($"postgresql://{ProxyMachine.Address}:{proxy.ReplicaPort}/", oneHost.Output);
+        Assert.Contains("single point of failure", oneHost.Error);
+        Assert.Contains($"(one host): host={ProxyMachine.Address} port={proxy.Port} ", (await proxy.TryAsync()).Output);
+    }
+
+    /// <summary>A login on a busy machine can take longer than the printed timeout.</summary>
+    private static async Task<string> NpgsqlStringAsync(SetupCluster cluster, SetupNode member, params string[] options) =>
+        (await cluster.MustAsync(["dsn", "--driver", "npgsql", .. options, "-c", member.File])).Output.Trim()
+        + $";Root Certificate={TlsClients.RootsOf(member)};Username=app;Password=app;Timeout=60;Pooling=false";
+
+    private static async Task<object?> ScalarAsync(NpgsqlConnection session, string sql)
+    {
+        await using var command = new NpgsqlCommand(sql, session);
+        return await command.ExecuteScalarAsync();
     }
 
     private static async Task CheckPoolsAsync(ProxyMachine proxy, SetupNode primary)

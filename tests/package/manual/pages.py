@@ -352,7 +352,7 @@ def proxy(walk):
     local = '/etc/pgbouncer/patroni-raft/local.ini'
     walk.do(f"mkdir -p $(dirname {local}) && echo 'auth_type = hba\nauth_hba_file = /dev/null' >{local}", host='node3')
     walk.do(f"patroni-raft proxy setup {token} --pgbouncer 2>&1 | grep 'login through PgBouncer fails'", host='node3')
-    walk.do("patroni-raft dsn --driver libpq | grep -v port=6432")
+    walk.do("patroni-raft dsn --driver libpq --pooled 2>&1 | grep 'no proxy with PgBouncer'")
     walk.do(f'rm {local}', host='node3')
     walk.section('Set up a proxy', host='node3',
                  replace={'--pgbouncer': f'- --pgbouncer <<<{token}', './patroni-raft_*_amd64.deb': ''})
@@ -361,6 +361,9 @@ def proxy(walk):
     walk.lead_on('node2')
     walk.do('patroni-raft events | grep 10.34.0.3:6432')
     walk.until("patroni-raft proxy list | grep '10.34.0.3.*6432.*works'")
+    walk.do('patroni-raft dsn --driver libpq | grep -v -e port=6432 -e port=5000')
+    walk.do('patroni-raft dsn --driver libpq --pooled | grep "host=10.34.0.3 port=6432"')
+    walk.section('Find the client of a session')
 
     workers = walk.do('pgrep -x haproxy | xargs', host='node3')
     walk.section('Update a proxy', host='node3')

@@ -153,7 +153,9 @@ public sealed class CommandCodecProperties
         Assert.Equal(130, CommandCodec.Encode(any.Envelope(typeof(ClaimReclone)))[1]);
         Assert.Equal(131, CommandCodec.Encode(any.Envelope(typeof(ReportDiscardedWal)))[1]);
         Assert.Equal(176, CommandCodec.Encode(any.Envelope(typeof(ReportWitness)))[1]);
-        Assert.Equal(177, CommandCodec.Encode(any.Envelope(typeof(SetProxy)))[1]);
+        ProxyHost proxy = ((SetProxy)any.Of(typeof(SetProxy))!).Proxy;
+        Assert.Equal(177, CommandCodec.Encode(new(new(1, 1), 0, new SetProxy(proxy with { ReplicaPort = 0 })))[1]);
+        Assert.Equal(240, CommandCodec.Encode(new(new(1, 1), 0, new SetProxy(proxy with { ReplicaPort = 5001 })))[1]);
         Assert.Equal(178, CommandCodec.Encode(any.Envelope(typeof(RemoveProxy)))[1]);
         Assert.Equal(232, CommandCodec.Encode(any.Envelope(typeof(ReportSubscription)))[1]);
     }

@@ -18,7 +18,7 @@ public sealed class HelpTests
     {
         ["show-config"] = ["--effective", "--name"],
         ["demote-cluster"] = ["--timeout", "--check"],
-        ["dsn"] = ["--all", "--driver"],
+        ["dsn"] = ["--all", "--driver", "--pooled", "--unpooled"],
         ["edit-config"] = ["--history", "--revert"],
         ["failover"] = ["--site"],
         ["list"] = ["--site"],

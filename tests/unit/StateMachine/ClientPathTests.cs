@@ -152,8 +152,10 @@ public sealed class ClientPathTests
     public void Primary_tries_only_the_proxies()
     {
         ClientPath endpoint = new(PathKind.Endpoint, "name");
-        Assert.Equal([Proxy, Balancer], Tried(A, isServing: true));
-        Assert.Equal([Vip, Proxy, Balancer], Tried(B, isServing: true));
+        ClientPath unpooled = Balancer with { Port = Host.Port };
+        Assert.Equal([Proxy, Balancer], ClientPath.OfProxies(cluster.State with { FeatureLevel = FeatureLevels.ClientPathsLevel }));
+        Assert.Equal([Proxy, Balancer, unpooled], Tried(A, isServing: true));
+        Assert.Equal([Vip, Proxy, Balancer, unpooled], Tried(B, isServing: true));
         Assert.Empty(Tried(B, isServing: false));
         cluster.Accept(new RemoveProxy(Host.Address));
         Assert.Equal([Vip, endpoint], Tried(B, isServing: true));
