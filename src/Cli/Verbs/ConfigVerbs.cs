@@ -50,11 +50,9 @@ internal static class ConfigVerbs
             }
 
             var dynamic = DynamicConfiguration.ReadAccepted(SettingJson.Write(document));
-            var rows = (await EffectiveConfig.ListAsync(cluster, configuration, dynamic, terminal, stop))
-                .Select(s => (IReadOnlyList<string>)[s.Path, s.Value, s.Origin.ToString().ToLowerInvariant() + (s.Note.Length > 0 ? $" ({s.Note})" : "")])
-                .ToList();
-            terminal.Output.WriteLine(
-                PrettyTable.Draw($" {configuration.Name} ", [("Setting", Align.Left), ("Value", Align.Left), ("Source", Align.Left)], rows));
+            var settings = await EffectiveConfig.ListAsync(cluster, configuration, dynamic, terminal, stop);
+            int width = terminal.IsInteractive && Console.WindowWidth > 0 ? Console.WindowWidth : EffectiveTable.DefaultWidth;
+            terminal.Output.WriteLine(EffectiveTable.Draw(configuration.Name.Value, settings, width));
             return 0;
         });
         return command;
