@@ -159,7 +159,7 @@ public static class MemberTable
 
     private static string Reasons(ClusterMember member, MemberFormat format) => string.Join('\n', member.PendingRestartReason?.Select(e =>
     {
-        var text = $"{e.Key}: {e.Value.OldValue}->{e.Value.NewValue}";
+        var text = $"{e.Key}: {e.Value.OldValue}->{e.Value.NewValue ?? "?"}";
         return format is MemberFormat.Pretty or MemberFormat.Topology && text.Length > 50 ? e.Key + ": [hidden - too long]" : text;
     }) ?? []);
 

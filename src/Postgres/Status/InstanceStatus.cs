@@ -154,7 +154,7 @@ public sealed record ReplicationClient(
 /// <summary>A setting whose new value needs a restart.</summary>
 /// <param name="Name">Parameter.</param>
 /// <param name="OldValue">In effect now.</param>
-/// <param name="NewValue">After a restart; null when it is not known (set outside of our files).</param>
+/// <param name="NewValue">After a restart; null if the agent may not read the server's files.</param>
 public sealed record PendingSetting(string Name, string OldValue, string? NewValue);
 
 /// <summary>Outcome of asking PostgreSQL for its status.</summary>

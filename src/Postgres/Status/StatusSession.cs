@@ -103,11 +103,7 @@ internal sealed class StatusSession : IAsyncDisposable
         await reader.NextResultAsync(cancellation);
         PrimaryActivity? activity = await reader.ReadAsync(cancellation) ? ActivityQuery.Read(reader, main.FlushLsn) : null;
         await reader.CloseAsync();
-        if (pending.Any(static setting => setting.NewValue is null))
-        {
-            ImmutableArray<string> withdrawn = await ReadTextsAsync(Withdrawn, cancellation);
-            pending.RemoveAll(setting => setting.NewValue is null && withdrawn.Contains(setting.Name));
-        }
+        if (pending.Any(setting => !enforced.ContainsKey(setting.Name))) await CompleteAsync(pending, cancellation);
         return main with
         {
             Activity = activity,
@@ -130,6 +126,19 @@ internal sealed class StatusSession : IAsyncDisposable
 
     /// <inheritdoc cref="CatalogLocks.HolderAsync"/>
     internal Task<int?> LockHolderAsync(CancellationToken cancellation) => CatalogLocks.HolderAsync(connection, cancellation);
+
+    /// <summary>Takes the new values from the server's files, which also have those of the tuning and of ALTER SYSTEM.</summary>
+    private async Task CompleteAsync(ImmutableArray<PendingSetting>.Builder pending, CancellationToken cancellation)
+    {
+        foreach (string row in await ReadTextsAsync(NextValues, cancellation))
+        {
+            string[] parts = row.Split(' ', 3);
+            if (enforced.ContainsKey(parts[0]) || pending.FirstOrDefault(one => one.Name == parts[0]) is not { } setting) continue;
+            if (parts[1] == "file" || (parts[1] == "default" && setting.NewValue is null))
+                pending.Replace(setting, setting with { NewValue = parts[2] });
+            else if (setting.NewValue is null) pending.Remove(setting);
+        }
+    }
 
     /// <summary>The one column, of bytes, of a question about the server's files, which it parses for that.</summary>
     private async Task<ImmutableArray<string>> ReadTextsAsync(string sql, CancellationToken cancellation)
@@ -310,10 +319,18 @@ internal sealed class StatusSession : IAsyncDisposable
 
     // PostgreSQL never clears pending_restart for a parameter that no file sets any more. A restart would change such a
     // parameter only if its present value came from a file and is not the default.
-    private static readonly string Withdrawn = $"""
-        SELECT {CatalogNames.Bytes("s.name")} FROM pg_catalog.pg_settings s
-        WHERE s.pending_restart AND (s.source <> 'configuration file' OR s.setting = s.boot_val)
-          AND NOT EXISTS (SELECT FROM pg_catalog.pg_file_settings f WHERE pg_catalog.lower(f.name) = pg_catalog.lower(s.name))
+    // A row is "NAME file VALUE", "NAME default VALUE" or "NAME unchanged".
+    private static readonly string NextValues = $"""
+        SELECT {CatalogNames.Bytes("n.text")} FROM (
+          SELECT s.name || ' ' || coalesce(
+            (SELECT 'file ' || f.setting FROM pg_catalog.pg_file_settings f
+             WHERE pg_catalog.lower(f.name) = pg_catalog.lower(s.name) ORDER BY f.seqno DESC LIMIT 1),
+            CASE WHEN s.source <> 'configuration file' OR s.setting = s.boot_val THEN 'unchanged'
+              WHEN s.unit = '8kB' AND s.boot_val ~ '^[1-9]'
+                THEN 'default ' || pg_catalog.replace(pg_catalog.pg_size_pretty(s.boot_val::bigint * 8192), ' ', '')
+              ELSE pg_catalog.concat('default ', s.boot_val) END) AS text
+          FROM pg_catalog.pg_settings s WHERE s.pending_restart
+        ) n
         """;
 
     private InstanceStatus ReadMain(NpgsqlDataReader reader)

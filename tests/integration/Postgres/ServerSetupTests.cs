@@ -22,9 +22,9 @@ public sealed class ServerSetupTests
         await server.StopAsync();
         await server.StartAsync(LaunchMode.Primary);
         await AlterAsync("SET huge_pages = off");
-        await server.UntilAsync(static status => status.PendingRestart is [{ Name: "huge_pages" }]);
+        await server.UntilAsync(static status => status.PendingRestart is [{ Name: "huge_pages", NewValue: "off" }]);
         await AlterAsync("RESET ALL");
-        await server.UntilAsync(static status => status.PendingRestart is [{ Name: "max_files_per_process" }]);
+        await server.UntilAsync(static status => status.PendingRestart is [{ Name: "max_files_per_process", NewValue: "1000" }]);
         Assert.Equal(true, await server.SqlAsync("SELECT pending_restart FROM pg_settings WHERE name = 'huge_pages'"));
 
         async Task AlterAsync(params string[] changes)

@@ -24,6 +24,7 @@ public sealed class EffectiveSettingsTests
             ("archive_command", "agent (backup setup)"), ("restore_command", "agent (backup setup)"));
 
         await ShowsTunedValuesAsync(cluster, standby);
+        await ListsPendingTunedValueAsync(cluster, standby);
 
         await SetAsync([.. Values("parameters", "dynamic")]);
         await AgreeAsync(nodes, ("archive_command", "dynamic"), ("restore_command", "dynamic"));
@@ -71,9 +72,12 @@ public sealed class EffectiveSettingsTests
     private static async Task<List<string>> DifferencesAsync(SetupCluster cluster, SetupNode node, (string Name, string Source)[] sources)
     {
         string table = (await cluster.MustAsync("show-config", "--effective", "-c", node.File)).Output;
+        Assert.All(table.Split('\n'), static line => Assert.InRange(line.Length, 0, 140));
+        const string Cells = @" +\| (?<value>.*)\| (?<source>[^|\n]*)\|";
+        static string Joined(Group lines) => string.Concat(lines.Captures.Select(static line => line.Value.TrimEnd())).Trim();
         Dictionary<string, (string Value, string Source)> Rows(string prefix) => Regex
-            .Matches(table, $@"(?m)^\| {prefix}\.(\S+) +\|(.*)\|([^|\n]*)\|$")
-            .ToDictionary(row => row.Groups[1].Value, row => (row.Groups[2].Value.Trim(), row.Groups[3].Value.Trim()));
+            .Matches(table, $@"(?m)^\| {prefix}\.(\S+){Cells}(?:\n\|{Cells})*$")
+            .ToDictionary(row => row.Groups[1].Value, row => (Joined(row.Groups["value"]), Joined(row.Groups["source"])));
         var parameters = Rows("postgresql.parameters");
         List<string> differences = [.. from one in sources
                                        let shown = parameters.GetValueOrDefault(one.Name).Source
@@ -100,6 +104,23 @@ public sealed class EffectiveSettingsTests
             || listed.Any(rule => rule.Source.StartsWith("file", StringComparison.Ordinal)))
             differences.Add($"the rules are listed as {string.Join(';', listed)}, but PostgreSQL has {rules}");
         return differences;
+    }
+
+    /// <summary>A tuned value is in no configuration, and only PostgreSQL's files have it.</summary>
+    private static async Task ListsPendingTunedValueAsync(SetupCluster cluster, SetupNode node)
+    {
+        await Wait.UntilAsync("the standby", node.StreamsAsync);
+        string? tuned = await node.SqlAsync("SHOW shared_buffers");
+        await cluster.MustAsync("edit-config", "--force", "-c", node.File, "-s", "auto_tune=false");
+        await ListsAsync($"shared_buffers: {tuned}->128MB");
+        await cluster.MustAsync("restart", "main", node.Name, "--force", "-c", node.File);
+        await cluster.MustAsync("edit-config", "--force", "-c", node.File, "-s", "auto_tune=true");
+        string? written = await Wait.ForAsync("the tuned value", () => node.SqlAsync(
+            "SELECT setting FROM pg_file_settings WHERE name = 'shared_buffers' AND setting <> '128MB'"));
+        await ListsAsync($"shared_buffers: 128MB->{written}");
+
+        Task ListsAsync(string reason) => Wait.UntilAsync(reason, async () =>
+            (await cluster.MustAsync("list", "-c", node.File)).Output.Contains(reason, StringComparison.Ordinal));
     }
 
     /// <summary>The diff of a change and the blame for a failed start both begin with the values of auto_tune.</summary>

@@ -158,7 +158,7 @@ function member(name) {
   if (!one) return;
   const facts = [['role', roles[one.role] ?? one.role], ['state', one.state], ['address', one.host && `${one.host}:${one.port}`], ['API', one.api_url], ['timeline', one.timeline], ['received', one.receive_lsn], ['replayed', one.replay_lsn],
     ['PostgreSQL', report.server_version ? `${Math.floor(report.server_version / 10000)}.${report.server_version % 10000}` : ''], ['agent', report.agent_version], ['tags', one.tags && JSON.stringify(one.tags)],
-    ['restart pending', one.pending_restart_reason && Object.entries(one.pending_restart_reason).map(([setting, change]) => `${setting}: ${change.old_value} → ${change.new_value}`).join(', ')],
+    ['restart pending', one.pending_restart_reason && Object.entries(one.pending_restart_reason).map(([setting, change]) => `${setting}: ${change.old_value} → ${change.new_value ?? '?'}`).join(', ')],
     ['restart scheduled', one.scheduled_restart?.schedule], ['operator action', ordersOf(one).join('; ')], ['job', one.raft?.job], ...problemsOf(one).map(problem => ['problem', problemText(problem)])];
   openDialog(name, el('table.facts', null, el('tbody', null, facts.filter(([, value]) => value).map(([title, value]) => el('tr', null, el('th', null, title), el('td', null, value))))),
     mayChange() && one.state !== 'absent' && el('p.choices', null, el('button', { type: 'button', click: () => withMember(name, restart) }, 'Restart PostgreSQL …'),
