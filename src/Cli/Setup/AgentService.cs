@@ -86,12 +86,15 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
     }
 
     /// <summary>Replaces this process with the agent.</summary>
+    /// <param name="sponsors">The REST APIs that replace <c>raft.join</c> for this run, or null.</param>
     /// <exception cref="IOException">Always, because a success does not return.</exception>
-    public void BecomeAgent()
+    public void BecomeAgent(IEnumerable<Uri>? sponsors = null)
     {
         terminal.Output.Flush();
         Dictionary<string, string> variables = new(ConfigurationRequest.ProcessEnvironment());
         foreach ((string name, string value) in user.Variables) variables[name] = value;
+        if (sponsors is not null)
+            variables["PATRONI_RAFT_JOIN"] = string.Join(',', sponsors.Select(static url => $"'{url.GetLeftPart(UriPartial.Authority)}'"));
         user.Become();
         Directory.SetCurrentDirectory("/");
         throw HostCalls.Execute(Self("run", file), variables.Select(static variable => $"{variable.Key}={variable.Value}"));

@@ -8,6 +8,7 @@ using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -42,12 +43,14 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         bool isNew = !Path.Exists(file), isReplaced = false;
         if (isNew) await PrepareAsync(file, token!, new(machine, service), cancellation);
         NodeConfiguration node = machine.Load(file, token?.Scope);
+        // A container repeats this command at every start, so a member must not depend on the token file.
+        if (token is null && (request.Replaces || !RaftDirectory.WasRegistered(node.Raft.DataDirectory))) token = ReadTokenFile();
         Uri[] members = [.. request.Members, .. token is null ? [] : (Uri[])[token.Api]];
         var replacement = new NodeReplacement(machine, node, members);
         if (!isNew)
         {
             RequireSameNode(file, node, token);
-            bool replaces = request.Replaces || (token is not null && await replacement.IsOutsideAsync(cancellation));
+            bool replaces = request.Replaces || await replacement.IsOutsideAsync(cancellation);
             isReplaced = replaces && await replacement.PrepareAsync(service, request.Ignored, cancellation);
             if (isReplaced) node = machine.Load(file, token?.Scope);
             if (!isReplaced) terminal.Output.WriteLine($"{node.Name} is already set up in {file}.{(request.Replaces ? " It is a working member, so nothing was replaced." : "")}");
@@ -55,9 +58,12 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         await service.GrantCapabilitiesAsync(node, cancellation);
         if (machine.Choices.Start != StartMode.Service)
         {
-            if (isReplaced && !replacement.JoinsByItself)
+            bool needsHelp = isReplaced && !replacement.JoinsByItself, isForeground = machine.Choices.Start == StartMode.Foreground;
+            // This process becomes the agent, and so cannot add the node afterwards.
+            if (needsHelp && isForeground && node.Raft.AsksToJoin) service.BecomeAgent(replacement.Sponsors);
+            if (needsHelp)
                 terminal.Output.WriteLine($"When the agent is running, run 'patroni-raft raft add {node.Raft.SelfAddress}' on a member.");
-            if (machine.Choices.Start == StartMode.Foreground) service.BecomeAgent();
+            if (isForeground) service.BecomeAgent();
             terminal.Output.WriteLine($"Start the agent with '{service.StartCommand}'.");
             return;
         }
@@ -152,17 +158,21 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
 
     private async Task<JoinToken?> ReadTokenAsync(CancellationToken cancellation)
     {
-        string? text = request.Token;
-        if (machine.Choices.TokenFile is { } path && !Path.Exists(machine.Choices.File))
-        {
-            if (Path.Exists(path) && DurableFile.LengthOf(path) == 0 && RegularFile.SizeOf(path) is null)
-                throw new CliException($"--token-file: {path} is not a regular file. Name a file, or pipe the token into 'join -'.", 2);
-            for (var patience = new Patience(TokenFileLimit, terminal); DurableFile.LengthOf(path) == 0;)
-                await patience.PauseAsync($"the token file {path} does not exist yet", "Check the first node.", cancellation);
-            using StreamReader reader = File.OpenText(path);
-            text = InputLimits.ReadToken(reader, path);
-        }
-        return text is null ? null : ParseToken(text, terminal);
+        if (request.Token is { } text) return ParseToken(text, terminal);
+        if (machine.Choices.TokenFile is not { } path || Path.Exists(machine.Choices.File)) return null;
+        if (Path.Exists(path) && DurableFile.LengthOf(path) == 0 && RegularFile.SizeOf(path) is null)
+            throw new CliException($"--token-file: {path} is not a regular file. Name a file, or pipe the token into 'join -'.", 2);
+        for (var patience = new Patience(TokenFileLimit, terminal); DurableFile.LengthOf(path) == 0;)
+            await patience.PauseAsync($"the token file {path} does not exist yet", "Check the first node.", cancellation);
+        return ReadTokenFile();
+    }
+
+    /// <summary>The token of <c>--token-file</c>; null without the option, and if the file is missing or empty.</summary>
+    private JoinToken? ReadTokenFile()
+    {
+        if (machine.Choices.TokenFile is not { } path || DurableFile.LengthOf(path) == 0) return null;
+        using StreamReader reader = File.OpenText(path);
+        return ParseToken(InputLimits.ReadToken(reader, path), terminal);
     }
 
     /// <summary>Reads a token from an argument, in which "-" stands for the standard input.</summary>

@@ -34,6 +34,9 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
     /// <summary>Whether the agent asks a present member to add it. Otherwise <see cref="AddAsync"/> must.</summary>
     public bool JoinsByItself { get; private set; }
 
+    /// <summary>The REST APIs of the present members, after <see cref="PrepareAsync"/>.</summary>
+    public IReadOnlyList<Uri> Sponsors { get; private set; } = [];
+
     private NodeAddresses Addresses => new(
         node.Name.Value, $"{node.Raft.SelfAddress}", node.RestApi.Url, node.IsWitness, node.Raft.IsVoter, node.Postgresql?.ConnectAddress.ToString());
 
@@ -55,9 +58,11 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
                 ? known.LeftBehind
                 : !AsksOneOf(cluster.Members) || (tls is not null && !File.Exists(new TlsDirectory(node.Raft.DataDirectory).StateFile));
         }
-        catch (CliException)
+        catch (CliException error)
         {
-            // The agent is started as it is, and reports what it waits for.
+            // The members may only be starting too, so the agent is started as it is.
+            terminal.Error.WriteLine($"Warning: {node.Name} is not in a Raft group yet, and cannot check its membership. {error.Message} "
+                + "After 'raft force-new-cluster', use a new token from 'patroni-raft token' on the survivor.");
             return false;
         }
     }
@@ -87,7 +92,8 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         NodeAddresses self = Addresses;
         NodeAddresses? lost = cluster.Predecessor(self, replaces: true);
         NodeAddresses[] others = [.. cluster.Members.Where(member => member != lost)];
-        members.AddRange(others.Select(MemberChecks.Api).Except(members).ToList());
+        Sponsors = [.. others.Select(MemberChecks.Api)];
+        members.AddRange(Sponsors.Except(members).ToList());
         JoinsByItself = AsksOneOf(others);
         cluster.WarnOfLeftBehind(lost);
         // Without a quorum the removal would fail, and this node's log may be needed to regain one.

@@ -70,6 +70,9 @@ public sealed class MovedClusterTests
 
     private static async Task RejoinAfterLostQuorumAsync(SetupCluster cluster, SetupNode lost, SetupNode emptied, SetupNode survivor)
     {
+        string tokenFile = Path.Combine(cluster.Root, "token");
+        string[] join = ["join", "--token-file", tokenFile, "--file", emptied.File];
+        await cluster.TokenAsync(lost, "--token-file", tokenFile);
         foreach (SetupNode node in new[] { survivor, lost, emptied }) await node.CrashAsync();
         await cluster.MustAsync("raft", "force-new-cluster", survivor.File, "--force");
         survivor.Start();
@@ -77,13 +80,22 @@ public sealed class MovedClusterTests
         string token = await cluster.TokenAsync(survivor);
         await cluster.MustAsync(["join", token, .. cluster["d"].Options]);
 
-        Directory.Delete(emptied.RaftDirectory, recursive: true);
-        Directory.Delete(emptied.Data, recursive: true);
-        // An enabled service starts by itself, and creates an empty Raft log.
-        emptied.Start();
-        await Wait.UntilAsync("the emptied node to wait", async () => (await emptied.GetAsync("/patroni")).Body.Contains("waiting to be added"));
-        await cluster.MustAsync("join", token, "--file", emptied.File);
+        foreach (string directory in new[] { emptied.RaftDirectory, emptied.Data, lost.RaftDirectory, lost.Data })
+            Directory.Delete(directory, recursive: true);
+        // The old token names only the dead first node.
+        Assert.Contains("use a new token", (await cluster.MustAsync([.. join, "--no-start"])).Error);
+        await cluster.TokenAsync(survivor, "--token-file", tokenFile);
+        await cluster.MustAsync(join);
         Assert.Equal("15", await emptied.SqlAsync("SELECT sum(id) FROM t"));
+        // A container repeats the command at every start, whatever has become of the token.
+        await File.WriteAllTextAsync(tokenFile, "no token");
+        Assert.Contains("already set up", (await cluster.MustAsync(join)).Output);
+
+        // An enabled service starts by itself, and creates an empty Raft log.
+        lost.Start();
+        await Wait.UntilAsync("the emptied node to wait", async () => (await lost.GetAsync("/patroni")).Body.Contains("waiting to be added"));
+        await cluster.MustAsync("join", token, "--file", lost.File);
+        Assert.Equal("15", await lost.SqlAsync("SELECT sum(id) FROM t"));
     }
 
     private static string Superuser(SetupNode node) => $"Username=postgres;Password={node.Configuration.Postgresql!.Superuser.Password}";

@@ -76,7 +76,11 @@ public sealed class ProductionProcedureTests
         Assert.Contains($"raft remove {lost.Name}", (await cluster.MustAsync(["join", token, .. cluster["n4"].Options])).Error);
         Directory.Delete(emptied.RaftDirectory, recursive: true);
         Directory.Delete(emptied.Data, recursive: true);
-        await cluster.MustAsync("join", token, "--file", emptied.File);
+        // The command of a container, which becomes the agent.
+        string tokenFile = Path.Combine(cluster.Root, "token");
+        await File.WriteAllTextAsync(tokenFile, token);
+        Product.StartLogged(cluster.Root, emptied.File + ".log", "join", "--foreground", "--token-file", tokenFile, "--file", emptied.File).Dispose();
+        await Wait.UntilAsync("the emptied member to stream", emptied.StreamsAsync);
         await cluster.MustAsync("raft", "remove", lost.Name, "-c", survivor.File, "--force");
 
         foreach (SetupNode node in new[] { emptied, cluster["n4"] }) Assert.Equal("7", await node.SqlAsync("SELECT id FROM t"));
