@@ -63,6 +63,12 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     /// <summary>The options file with a given <see cref="FileNumber"/>.</summary>
     public static string OptionsFileOf(string raftDirectory, long number) => Path.Combine(raftDirectory, Program, $"{number:x16}.options");
 
+    /// <summary>The empty stanza with which a member proves that it shares the repository.</summary>
+    public string ProbeOf(NodeName node) => $"probe-{FileNumber:x}-{StableHash.Of(node.Value):x}";
+
+    /// <summary>Whether a stanza is from <see cref="ProbeOf"/>.</summary>
+    public static bool IsProbe(string stanza) => stanza.Split('-') is ["probe", { Length: 16 }, _];
+
     /// <summary>Whether an archive or restore command transfers no file.</summary>
     public static bool IsPlaceholder(string? command) => BackupRules.IsPlaceholder(command);
 

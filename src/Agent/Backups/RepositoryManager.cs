@@ -7,7 +7,6 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Backups;
 
@@ -15,6 +14,9 @@ namespace Patroni.Raft.Agent.Backups;
 public sealed class RepositoryManager(ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft)
 {
     private readonly Lock writing = new();
+
+    // The repository whose last check has failed before a probe was written. Its cleanup would only wait for the same failure.
+    private volatile string? withoutProbe;
 
     private ClusterState State => cluster.Current.State;
 
@@ -61,13 +63,15 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
     /// <summary>Writes an empty stanza of this member into the repository. Returns whether archiving needs a restart.</summary>
     public async Task<bool> WriteProbeAsync(BackupRepository repository, CancellationToken cancellation)
     {
+        withoutProbe = repository.Name;
         PostgresSettings settings = Settings;
         await RequireNoOtherArchiveAsync(settings, cancellation);
         PgBackRest tool = await InstallAsync(repository, cancellation);
         await tool.CheckAsync(cancellation);
         if (tool.WhyNoWorkDirectory() is { } obstacle) throw new IOException(obstacle);
-        await tool.RunAsync(["start"], cancellation, ProbeOf(repository, settings.Name));
-        await tool.RunAsync([$"--pg1-path={settings.DataDir}", "--no-online", "stanza-create"], cancellation, ProbeOf(repository, settings.Name));
+        withoutProbe = null;
+        await tool.RunAsync(["start"], cancellation, repository.ProbeOf(settings.Name));
+        await tool.RunAsync([$"--pg1-path={settings.DataDir}", "--no-online", "stanza-create"], cancellation, repository.ProbeOf(settings.Name));
         return await ArchiveAudit.ShowAsync(settings, "archive_mode", cancellation) == "off";
     }
 
@@ -78,7 +82,7 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         var tool = new PgBackRest(repository);
         foreach (Peer peer in State.Peers.Values.Where(peer => peer.Kind != PeerKind.Witness && !absent.Contains(peer.Name.Value)))
         {
-            if ((await tool.ReadAsync(cancellation, ProbeOf(repository, peer.Name))).Exists) continue;
+            if ((await tool.ReadAsync(cancellation, repository.ProbeOf(peer.Name))).Exists) continue;
             throw new IOException($"the file that {peer.Name} wrote to {repository.Location} is not visible; mount the same file system on every node");
         }
         RepositoryContents contents = await tool.ReadAsync(cancellation);
@@ -91,6 +95,14 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         return survey.DescribeRival(repository) is { } rival
             ? throw new IOException($"{rival}, and this cluster does not have that WAL; choose another path")
             : contents;
+    }
+
+    /// <summary>What becomes of the repository's other stanzas, one statement in each line; or null. Only the primary reads them.</summary>
+    public async Task<string?> DescribeOtherStanzasAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        if (State.Leader != configuration.Current.Name) return null;
+        OtherStanzas others = await OtherStanzas.ReadAsync(new(repository), cancellation);
+        return string.Join('\n', others.DescribeForSetup(repository.Stanza, State.SystemIdentifier)) is [_, ..] text ? text : null;
     }
 
     /// <summary>
@@ -108,7 +120,8 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         var tool = new PgBackRest(repository);
         try
         {
-            string probe = ProbeOf(repository, Settings.Name);
+            if (withoutProbe == repository.Name) return;
+            string probe = repository.ProbeOf(Settings.Name);
             await tool.RunAsync(["stop"], cancellation, probe);
             await tool.RunAsync([$"--pg1-path={Settings.DataDir}", "--force", "stanza-delete"], cancellation, probe);
         }
@@ -118,8 +131,6 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
                 Array.ForEach([repository.ConfigFile, repository.RestoreScript, repository.OptionsFile], File.Delete);
         }
     }
-
-    private static string ProbeOf(BackupRepository repository, NodeName node) => $"probe-{repository.FileNumber:x}-{StableHash.Of(node.Value):x}";
 
     private static async Task RequireNoOtherArchiveAsync(PostgresSettings settings, CancellationToken cancellation)
     {

@@ -76,7 +76,7 @@ public sealed record RepositoryResponse(
     [Doc("After read: the number of existing backups.")] int Backups = 0,
     [Doc("After read: the settings of the newest backup, if it records them.")] BackupPolicy? Policy = null,
     [Doc("After expire: the labels of the deleted backups.")] IReadOnlyList<string>? Expired = null,
-    [Doc("After expire: why more backups remain than were asked for.")] string? Notice = null,
+    [Doc("After expire: why more backups remain than were asked for. After read: what becomes of the other stanzas.")] string? Notice = null,
     [Doc("After check: present if the problem is that the primary archives no WAL.")] bool? ArchivesNothing = null);
 
 /// <summary>The retention and the schedules of a repository, as in the section <c>backup</c>.</summary>

@@ -103,7 +103,8 @@ internal static class BackupEndpoints
         if (request.Step == "read")
         {
             RepositoryContents contents = await manager.ReadProbesAsync(repository, request.Absent ?? [], cancellation);
-            return new(Backups: contents.Backups.Count, Policy: contents.NewestSettings() is { } used
+            string? others = await manager.DescribeOtherStanzasAsync(repository, cancellation);
+            return new(Backups: contents.Backups.Count, Notice: others, Policy: contents.NewestSettings() is { } used
                 ? new(used.Retention, used.Schedule, used.FullSchedule, used.VerifySchedule, used.RetentionDays)
                 : null);
         }

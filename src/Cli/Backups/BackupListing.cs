@@ -50,7 +50,7 @@ internal static class BackupListing
             StoredBackup newest = found.Backups[^1];
             return (found, await LostBackups.FindAsync(tool, found.Backups, labels, cancellation),
                 await new ArchiveReader(tool, newest.ArchiveId, newest.SegmentBytes).ReadAsync(cancellation));
-        }, cancellation);
+        }, terminal, cancellation);
         StoredBackup[] present = LostBackups.Without(contents.Backups, lost);
         RecoveryVerdict verdict = RecoveryPlanner.Plan(present, contents.Archives, archive, new());
         RecoveryPath? path = verdict is RebuildPlan plan ? archive.PathTo(plan.Timeline) : null;

@@ -48,8 +48,10 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             terminal.Output.WriteLine(
                 $"Checking that {string.Join(", ", running.Select(static member => member.Name))} share the repository {choice.Location}.");
             bool needsRestart = (await StepAsync("write", repository, running, cancellation)).Any(static answer => answer.NeedsRestart);
-            RepositoryResponse found = (await StepAsync("read", repository, running, cancellation))[0];
-            (existing, inherited) = (found.Backups, found.Policy);
+            RepositoryResponse[] found = await StepAsync("read", repository, running, cancellation);
+            (existing, inherited) = (found[0].Backups, found[0].Policy);
+            foreach (string notice in found.SelectMany(static answer => answer.Notice?.Split('\n') ?? []).Distinct())
+                terminal.Error.WriteLine($"Note: {notice}");
             // A default must not expire backups. Without recorded settings, all of them and the next one are kept.
             if (retention is null && former?.Location != repository.Location) kept = Math.Max(kept, inherited?.Retention ?? existing + 1);
             if (former?.Location != repository.Location && state.FeatureLevel >= BackupSettings.RecoveryWindowLevel) days ??= inherited?.RetentionDays;

@@ -9,10 +9,13 @@ internal sealed class DetachedRepository(RepositoryChoice choice, string scope, 
     public BackupRepository Repository { get; } =
         new(choice.Location + "#", user.Run(static () => Directory.CreateTempSubdirectory("patroni-raft-").FullName), scope);
 
-    /// <summary>Reads the list of backups, and passes it on to further reading, all as the agent's user.</summary>
+    /// <summary>
+    /// Reads the list of backups, and passes it on to further reading, all as the agent's user. Warns of newer backups of
+    /// the same database under another name.
+    /// </summary>
     /// <exception cref="CliException">The repository cannot be read, or has no backup of the cluster.</exception>
     public Task<T> ReadAsync<T>(
-        Func<PgBackRest, RepositoryContents, Task<T>> read, CancellationToken cancellation) => user.RunAsync(async () =>
+        Func<PgBackRest, RepositoryContents, Task<T>> read, Terminal terminal, CancellationToken cancellation) => user.RunAsync(async () =>
     {
         var tool = new PgBackRest(Repository);
         try
@@ -21,9 +24,15 @@ internal sealed class DetachedRepository(RepositoryChoice choice, string scope, 
             tool.Configure(Repository.Home);
             await tool.CheckAsync(cancellation);
             RepositoryContents contents = await tool.ReadAsync(cancellation);
-            return contents.Backups.Count > 0 ? await read(tool, contents)
-                : throw new CliException($"{Repository.Location} has no backup of the cluster {scope}. "
+            OtherStanzas others = await OtherStanzas.ReadAsync(tool, cancellation);
+            if (contents.Backups.Count == 0)
+            {
+                throw new CliException($"{Repository.Location} has no backup of the cluster {scope}. "
+                    + (others.Names.Any() ? $"It has these names: {string.Join(", ", others.Names)}. " : "")
                     + "Check the path, and name the cluster that took the backups with --from-cluster.");
+            }
+            foreach (string warning in others.DescribeNewer(Repository.Stanza, contents)) terminal.Error.WriteLine($"Warning: {warning}");
+            return await read(tool, contents);
         }
         catch (IOException error)
         {

@@ -50,7 +50,7 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
     private StoredBackup Newest => plan.Backups[0];
 
     /// <summary>Chooses the backup and checks its WAL. Returns the PostgreSQL version.</summary>
-    public Task<int> ChooseAsync(CancellationToken cancellation) => source.ReadAsync(async (tool, contents) =>
+    public Task<int> ChooseAsync(Terminal terminal, CancellationToken cancellation) => source.ReadAsync(async (tool, contents) =>
     {
         var request = new RecoveryRequest(choice.Time, choice.Timeline, choice.Backup) { Position = choice.Position };
         StoredBackup newest = RecoveryPlanner.Newest(contents.Backups, request)
@@ -62,7 +62,7 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
             ? throw new CliException($"The archive lacks WAL {hole.Describe(archive.SegmentBytes)}, and has later WAL. "
                 + "Put the files back, or add --accept-data-loss to stop there.")
             : Newest.Major;
-    }, cancellation);
+    }, terminal, cancellation);
 
     /// <summary>Puts the backup's dynamic configuration into the settings of a new cluster.</summary>
     /// <exception cref="CliException">This machine has too little memory for that configuration.</exception>

@@ -115,7 +115,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         Adoption? adoption = adopts ? await Adoption.ReadAsync(machine, request.Dsn, cancellation) : null;
         ExistingServer? inTheWay = adopts ? null : machine.AllowStop(existing, port, "--adopt to make it the primary, ");
         using RepositorySource? source = recovery is null ? null : new(recovery, request.Scope, machine.User);
-        int? major = source is null ? null : await source.ChooseAsync(cancellation);
+        int? major = source is null ? null : await source.ChooseAsync(terminal, cancellation);
         // An interrupted run may have used its secrets already, for the roles of an adopted server.
         SettingMap? saved = ConfigurationFiles.Parse(draft.Text, "", []) is { } earlier && earlier.Find("raft.password") is not null ? earlier : null;
         SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));

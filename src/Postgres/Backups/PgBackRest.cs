@@ -88,11 +88,14 @@ public sealed partial class PgBackRest(BackupRepository repository)
     public async Task CheckAsync(CancellationToken cancellation)
     {
         ToolResult result = await Tool.RunAsync(Spec([]) with { Arguments = ["version"] }, cancellation: cancellation);
-        if (!result.IsSuccess || (Version.TryParse(result.Output.Split(' ')[^1], out Version? version) && version < Oldest))
+        Version? version = Version.TryParse(result.Output.Split(' ')[^1], out Version? parsed) ? parsed : null;
+        if (!result.IsSuccess || (version is not null && version < Oldest))
             throw new IOException($"pgBackRest {Oldest} or later is needed ({result.Error ?? result.Output.Trim()}); install the package pgbackrest");
         // The listing is empty, so any output is a warning. A misspelled option could leave the backups unencrypted.
-        if (await RunAsync(["--log-level-console=warn", "repo-ls", $"absent-{Guid.NewGuid():N}"], cancellation) is { Length: > 0 } warning)
-            throw new IOException($"pgBackRest does not accept the options: {Mask(warning)}");
+        string[] listing = ["--log-level-console=warn", "repo-ls", $"absent-{Guid.NewGuid():N}"];
+        string warning = Options.IsMounted ? await RunAsync(listing, cancellation)
+            : await new StoreCheck(this, Options, version).RunAsync(listing, cancellation);
+        if (warning.Length > 0) throw new IOException($"pgBackRest does not accept the options: {Mask(warning)}");
         // A command parses only the options that it uses. Its help does the same, and changes nothing.
         foreach (string command in UsedCommands)
         {
@@ -201,7 +204,15 @@ public sealed partial class PgBackRest(BackupRepository repository)
         cancellation.ThrowIfCancellationRequested();
         if (result.IsSuccess) return result.Output;
         throw new IOException(result.TimedOut ? $"{result.Error}; check whether the repository {repository.Location} responds"
-            : $"pgBackRest failed: {Mask(Error().Match(result.Output) is { Success: true } error ? error.Value : result.Describe())}");
+            : $"pgBackRest failed: {CauseOf(result)}");
+    }
+
+    /// <summary>The error of a failed call in one line. An object store gives its reason only after all HTTP headers.</summary>
+    internal string CauseOf(ToolResult result)
+    {
+        if (Error().Match(result.Output) is not { Success: true, Value: var error }) return Mask(result.Describe());
+        string cause = Mask(Decoration().Replace(error, ""));
+        return StoreCode().Match(result.Output) is { Success: true } code ? $"{cause} ({code.Value})" : cause;
     }
 
     private async Task<T> ReadJsonAsync<T>(string[] command, string? stanza, Func<JsonElement, T> read, CancellationToken cancellation)
@@ -224,4 +235,11 @@ public sealed partial class PgBackRest(BackupRepository repository)
 
     [GeneratedRegex(@"(?<=ERROR: ).*(\n +.*)*")]
     private static partial Regex Error();
+
+    // The list of retries, the headers of an HTTP request, and the title of its path.
+    [GeneratedRegex(@"\n +(\[\w+\] on |\*\*\* Request Headers)(?s:.*)|\n +\*\*\* Path/Query \*\*\*:")]
+    private static partial Regex Decoration();
+
+    [GeneratedRegex("(?<=<Code>)[A-Za-z]+(?=</Code>)")]
+    private static partial Regex StoreCode();
 }

@@ -3,11 +3,14 @@ using System.Diagnostics;
 namespace Patroni.Raft.IntegrationTests.Backups;
 
 /// <summary>SeaweedFS on loopback, with HTTPS, one key and the bucket "backups".</summary>
-internal sealed class S3Server(Process process, string options) : IDisposable
+internal sealed class S3Server(Process process, string options, int plainPort) : IDisposable
 {
     public const string Key = "only-for-this-test", Secret = "also-only-for-this-test";
 
     public int ProcessId => process.Id;
+
+    /// <summary>A port of the server that speaks HTTP without TLS.</summary>
+    public int PlainPort => plainPort;
 
     /// <summary>The options with which pgBackRest reaches the server.</summary>
     public string Options => options;
@@ -36,7 +39,7 @@ internal sealed class S3Server(Process process, string options) : IDisposable
             repo1-s3-key={Key}
             repo1-s3-key-secret={Secret}
 
-            """);
+            """, filer);
         await Wait.UntilAsync("the bucket", async () =>
             (await Rest.SendAsync(HttpMethod.Put, $"http://127.0.0.1:{filer}/buckets/backups/first", "content")).Status == 201);
         await Wait.UntilAsync("the S3 port", async () =>
