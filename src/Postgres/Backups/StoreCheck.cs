@@ -78,12 +78,14 @@ internal sealed partial class StoreCheck(PgBackRest tool, SharedOptions options,
                     + "or add the option io-timeout=60 for a slow store"
                 : "the store did not respond within its io-timeout; check the store and the firewall";
         }
+        if (ErrorText.TlsFailureOf(new IOException(result.Output)) == ErrorText.TlsFailure.NoTls)
+            return "the store does not use TLS on this port; set repo1-storage-port to its HTTPS port";
         string? advice = StatusOf(result) switch
         {
             ConnectError => "check the endpoint and repo1-storage-port, and that the store is running",
             CertificateError => "repo1-storage-ca-file must be the certificate of the store's CA, in a file that the agent's user can read, "
                 + "and the store's certificate must name the endpoint",
-            ServiceError => "check that the store is healthy, and that this port serves HTTPS",
+            ServiceError => "check the log of the store, and that this is its HTTPS port",
             HttpError => HttpStatus().Match(result.Output).Value switch
             {
                 "401" or "403" => "check the keys, their permissions on the bucket, and the clock",

@@ -35,7 +35,7 @@ public sealed class StoreCheckTests
         await RefuseAsync("403.*check the keys", Bucket, "repo1-s3-key-secret=wrong-secret");
         await RefuseAsync("NoSuchBucket.*create the bucket", "s3://absent/main");
         await RefuseAsync("Connection refused.*repo1-storage-port", Bucket, $"repo1-storage-port={Ports.Free()}");
-        await RefuseAsync("TLS error.*HTTPS", Bucket, $"repo1-storage-port={s3.PlainPort}");
+        await RefuseAsync("does not use TLS.*HTTPS port", Bucket, $"repo1-storage-port={s3.PlainPort}");
         ProcessControl.Signal(s3.ProcessId, ProcessControl.SigStop);
         await RefuseAsync("did not respond within 10 s", Bucket);
 
