@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Patroni.Raft.Postgres.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
@@ -85,12 +86,13 @@ public sealed class EffectiveSettingsTests
                                        select $"{one.Name} comes from {shown} instead of {one.Source}"];
 
         var server = JsonSerializer.Deserialize<Dictionary<string, string[]>>((await node.SqlAsync(
-            "SELECT json_object_agg(lower(name), ARRAY[source, current_setting(name), concat(setting, unit)]) FROM pg_settings"))!)!;
+            "SELECT json_object_agg(lower(name), ARRAY[source, current_setting(name), vartype, unit, setting]) FROM pg_settings"))!)!;
         foreach ((string name, string[] known) in server)
         {
             if (Regex.IsMatch(name, "^(primary_conninfo|primary_slot_name|recovery_target.*)$")) continue;
             bool agrees = parameters.TryGetValue(name, out var row)
-                ? known.Skip(1).Select(value => value.Trim()).Contains(row.Value, StringComparer.OrdinalIgnoreCase)
+                ? known[1].Trim().Equals(row.Value, StringComparison.OrdinalIgnoreCase)
+                    || (known[3] is not null && ParameterValue.Same(known[2], known[3], known[4], row.Value))
                 : known[0] is not ("configuration file" or "command line");
             if (!agrees) differences.Add($"{name} is listed as '{row.Value}', but SHOW says '{known[1]}'");
         }
