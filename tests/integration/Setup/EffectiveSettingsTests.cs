@@ -120,6 +120,7 @@ public sealed class EffectiveSettingsTests
         string? written = await Wait.ForAsync("the tuned value", () => node.SqlAsync(
             "SELECT setting FROM pg_file_settings WHERE name = 'shared_buffers' AND setting <> '128MB'"));
         await ListsAsync($"shared_buffers: 128MB->{written}");
+        await cluster.MustAsync("restart", "main", node.Name, "--force", "-c", node.File);
 
         Task ListsAsync(string reason) => Wait.UntilAsync(reason, async () =>
             (await cluster.MustAsync("list", "-c", node.File)).Output.Contains(reason, StringComparison.Ordinal));
