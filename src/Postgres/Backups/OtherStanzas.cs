@@ -82,7 +82,7 @@ public sealed record OtherStanzas(IReadOnlyList<(string Name, RepositoryContents
         if (Stanzas.Where(static one => one.Contents is null).Select(static one => one.Name).ToArray() is [_, ..] unread)
         {
             yield return $"These stanzas could not be read, and may have newer backups of this database: {string.Join(", ", unread)}. "
-                + "To check one, run 'patroni-raft backup list --repo' with its options and --from-cluster NAME.";
+                + "To check one, run 'patroni-raft backup list' with --repo, that stanza's options and --from-cluster.";
         }
     }
 
