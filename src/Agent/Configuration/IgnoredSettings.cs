@@ -101,6 +101,7 @@ public static partial class IgnoredSettings
             return true;
         if (problem.Kind != ConfigurationProblemKind.UnknownKey)
         {
+            if (OptionalSection().IsMatch(problem.Path) && IsFalseInPython(document.Find(problem.Path))) return true;
             return HasFallback().IsMatch(problem.Path) || Slot().IsMatch(problem.Path) || problem.Kind == ConfigurationProblemKind.NotAllowedHere
                 || (!Protections.Contains(key) && document.Find(problem.Path) is SettingScalar { Text: "" } or SettingList { Items.IsEmpty: true });
         }
@@ -112,6 +113,13 @@ public static partial class IgnoredSettings
         return SettingHints.Nearest(key, section?.Children.Select(static child => child.Key) ?? []) is not { } meant
             || !Protections.Contains(meant) || document.Find(parent.Length == 0 ? meant : $"{parent}.{meant}") is not null;
     }
+
+    private static bool IsFalseInPython(SettingValue? value) => value switch
+    {
+        SettingScalar { Kind: SettingScalarKind.Text } text => text.Text.Length == 0,
+        SettingScalar scalar => SettingReader.Boolean(scalar) == false,
+        _ => value is SettingList { Items.IsEmpty: true },
+    };
 
     private static bool LosesProtection(SettingValue first, SettingValue? last) => first is SettingMap map && map.Entries.Any(entry =>
         (last as SettingMap)?[entry.Key] is var kept && ((kept is null && Protections.Contains(entry.Key)) || LosesProtection(entry.Value, kept)));
@@ -135,6 +143,10 @@ public static partial class IgnoredSettings
     [GeneratedRegex(@"(^|\.)(postgresql\.parameters\.[a-z_]+|maximum_lag_on_\w+|max_timelines_history|(primary|master)_(start|stop)_timeout"
         + @"|synchronous_node_count|member_slots_ttl|tags\.(clonefrom|replicatefrom))$")]
     private static partial Regex HasFallback();
+
+    /// <summary>The sections that Patroni takes for absent if their value is false, zero or empty.</summary>
+    [GeneratedRegex(@"^(bootstrap\.dcs\.)?(standby_cluster|(ignore_|permanent_(replication_)?)?slots)$")]
+    private static partial Regex OptionalSection();
 
     [GeneratedRegex(@"^(bootstrap\.dcs\.)?(permanent_(replication_)?)?slots\.[^.]+")]
     private static partial Regex Slot();

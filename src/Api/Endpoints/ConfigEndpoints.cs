@@ -88,8 +88,9 @@ internal static class ConfigEndpoints
             await Reply.Text(context, 503, NotInitialized);
             return;
         }
-        Command command = commandOf(body.Text, expected);
-        (string? after, string? invalid) = await ConfigCheck.RunAsync(api, before, command, body.Text, expected, context.RequestAborted);
+        string json = WithoutFalseSection(body.Text);
+        Command command = commandOf(json, expected);
+        (string? after, string? invalid) = await ConfigCheck.RunAsync(api, before, command, json, expected, context.RequestAborted);
         if (invalid is not null)
         {
             await Reply.Text(context, 400, invalid);
@@ -112,6 +113,16 @@ internal static class ConfigEndpoints
             _ => 503,
         };
         await Reply.Text(context, status, ConfigCheck.Brief(WhyRefused(outcome, after, state)));
+    }
+
+    /// <summary>Patroni's clients can write <c>standby_cluster: false</c> for null. The Raft log gets the form that every agent accepts.</summary>
+    private static string WithoutFalseSection(string json)
+    {
+        const string Key = "standby_cluster";
+        return json.Contains(Key, StringComparison.Ordinal) && SettingJson.ParseObject(json, []) is { } written
+            && written[Key] is SettingScalar { Kind: SettingScalarKind.Boolean } flag && SettingReader.Boolean(flag) == false
+            ? SettingJson.Write(written.With(Key, new SettingNull()))
+            : json;
     }
 
     private static (Outcome Outcome, ClusterState State) Rehearse(ClusterState before, Command command)

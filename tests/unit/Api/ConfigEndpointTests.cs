@@ -25,6 +25,16 @@ public sealed class ConfigEndpointTests
     }
 
     [Fact]
+    public async Task False_stands_for_no_standby_cluster()
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        (int status, string text) = await api.SendAsync("PATCH", "/config", """{"standby_cluster":false}""");
+        Assert.Equal((200, false), (status, text.Contains("standby_cluster", StringComparison.Ordinal)));
+        Assert.Equal(200, (await api.SendAsync("PUT", "/config", """{"ttl":30,"standby_cluster":false}""")).Status);
+        Assert.Equal(400, (await api.SendAsync("PATCH", "/config", """{"standby_cluster":true}""")).Status);
+    }
+
+    [Fact]
     public async Task The_next_answer_shows_the_change_even_before_the_loop_turns()
     {
         await using ApiFixture api = await ApiFixture.StartAsync();
