@@ -96,7 +96,7 @@ public static class ConfigurationLoader
 
         LocalConfigurationRules.Check(local, isWitness, request.BaseDirectory, problems, notices);
         TlsSettings.Check(local, problems);
-        LocalNotices.Add(schema, local, notices);
+        notices.AddRange(LocalNotices.Of(schema, local));
         notices = [.. notices.Take(ConfigurationProblem.MaxReported).Select(static notice => ConfigurationProblem.Shorten(notice))];
         if (problems.Count > 0)
         {

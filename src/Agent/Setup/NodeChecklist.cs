@@ -19,8 +19,9 @@ public static class NodeChecklist
     /// <summary>Checks the agent's machine and configuration. Reads the disks, so it can block.</summary>
     public static IEnumerable<Finding> OfMachine(NodeConfiguration node)
     {
-        if (node.Notices.IsEmpty) yield return new("configuration", Ok, "no setting of the configuration file is ignored");
-        foreach (string notice in node.Notices) yield return new("configuration", Warning, notice);
+        string[] notices = [.. node.Notices.Where(static notice => !LocalNotices.IsAboutFirstConfiguration(notice))];
+        if (notices.Length == 0) yield return new("configuration", Ok, "no setting of the configuration file is ignored");
+        foreach (string notice in notices) yield return new("configuration", Warning, notice);
         if (node.Tls is { IsRotating: true })
         {
             yield return new("ca-rotation", Warning,
