@@ -239,6 +239,9 @@ public sealed record RestApiSettings
     /// <summary>Without raft.password, requests about the Raft group from this machine need no proof.</summary>
     public required bool TrustLoopback { get; init; }
 
+    /// <summary>Root and the agent's user on this machine need no credentials.</summary>
+    public bool TrustLocalUsers { get; init; }
+
     /// <summary>Headers of every answer.</summary>
     public required ImmutableArray<KeyValuePair<string, string>> HttpExtraHeaders { get; init; }
 

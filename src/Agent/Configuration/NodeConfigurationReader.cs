@@ -111,6 +111,7 @@ internal static class NodeConfigurationReader
             AllowlistIncludeMembers = Flag(r, "allowlist_include_members"),
             ListensOnLocalhost = Flag(r, "listen_localhost"),
             TrustLoopback = Flag(r, "trust_loopback"),
+            TrustLocalUsers = Flag(r, "trust_local_users"),
             HttpExtraHeaders = [.. Texts(r.Section("http_extra_headers"))],
             HttpsExtraHeaders = [.. Texts(r.Section("https_extra_headers"))],
             ServerTokens = (Text(r, "server_tokens") ?? "original").ToLowerInvariant(),

@@ -160,6 +160,10 @@ internal sealed class AccessControl
 
     private bool IsFromLocalWriter(HttpContext context) => LocalUserOf(context) is { } user && api.Options.LocalWriters.Contains(user);
 
+    /// <summary>A browser names the origin of every write, and must log in. So must a request about the Raft group.</summary>
+    private bool IsFromLocalScript(HttpContext context) =>
+        context.Request.Headers.Origin.Count == 0 && !TakesSignatures(context.Request.Path) && IsFromLocalWriter(context);
+
     private static uint? LocalUserOf(HttpContext context) => context.Connection is { RemoteIpAddress: { } client, LocalIpAddress: { } server } ends
         ? LocalClient.UserOf(new(client, ends.RemotePort), new(server, ends.LocalPort))
         : null;
@@ -182,11 +186,11 @@ internal sealed class AccessControl
         return Reply.Text(context, 401, refusal, code);
     }
 
-    private static string? RefuseCredentials(HttpContext context, Rules rules)
+    private string? RefuseCredentials(HttpContext context, Rules rules)
     {
         if (!rules.WantsLogin) return null;
         string? header = context.Request.Headers.Authorization;
-        if (header is null) return "no auth header received";
+        if (header is null) return rules.TrustsLocalUsers && IsFromLocalScript(context) ? null : "no auth header received";
         return rules.UserOf(header) is null ? "not authenticated" : null;
     }
 
@@ -210,7 +214,8 @@ internal sealed class AccessControl
     private static byte[] Digest(string text) => SHA256.HashData(Encoding.UTF8.GetBytes(text));
 
     /// <summary>What the options demand, replaced as a whole: no request is judged by half of the old and half of the new rules.</summary>
-    private sealed record Rules(Allowlist Allowlist, (string User, byte[] Digest)[] Logins, bool WantsCertificate, bool TrustsLoopback)
+    private sealed record Rules(
+        Allowlist Allowlist, (string User, byte[] Digest)[] Logins, bool WantsCertificate, bool TrustsLoopback, bool TrustsLocalUsers)
     {
         public bool WantsLogin => Logins.Length > 0;
 
@@ -222,7 +227,7 @@ internal sealed class AccessControl
                 .. new[] { options.Authentication, options.SecondAuthentication }.OfType<ApiCredentials>()
                     .Select(static user => (user.UserName, Digest(Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user.UserName}:{user.Password}"))))),
             ],
-            options.Tls is { VerifyClient: not ClientVerification.None }, options.TrustsLoopback);
+            options.Tls is { VerifyClient: not ClientVerification.None }, options.TrustsLoopback, options.TrustsLocalUsers);
 
         /// <summary>The user whose credentials an Authorization header holds; null if they are wrong.</summary>
         public string? UserOf(string? header)

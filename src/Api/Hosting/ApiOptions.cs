@@ -39,6 +39,8 @@ public sealed record ApiOptions
     public bool HasClusterSecret { get; init; }
     /// <summary><c>restapi.trust_loopback</c>: without a secret, requests about the Raft group from this machine need no proof.</summary>
     public bool TrustsLoopback { get; init; }
+    /// <summary><c>restapi.trust_local_users</c>: the <see cref="LocalWriters"/> need no credentials.</summary>
+    public bool TrustsLocalUsers { get; init; }
     /// <summary>The ids of the users on this machine that may write if the section has no access rule.</summary>
     public ImmutableArray<uint> LocalWriters { get; init; } = [0, LocalClient.OwnUser];
     /// <summary><c>restapi.request_queue_size</c>: connections that wait to be accepted at most; null for the usual number.</summary>

@@ -39,6 +39,7 @@ internal static class ApiSettings
             HasClusterSecret = node.Raft.Password is not null,
             Connections = ConnectionLimits.For(descriptors),
             TrustsLoopback = rest.TrustLoopback,
+            TrustsLocalUsers = rest.TrustLocalUsers,
         };
     }
 }

@@ -53,6 +53,24 @@ public sealed class DefaultAccessTests : IDisposable
     }
 
     [Theory]
+    [InlineData(true, true, 200)]
+    [InlineData(true, false, 401)]
+    [InlineData(false, true, 401)]
+    public async Task Trusted_local_script_needs_no_credentials_outside_the_Raft_group(bool isTrusted, bool isOwnUser, int expected)
+    {
+        ApiOptions options = (isOwnUser ? ApiFixture.Options : OfAnotherUser) with
+        {
+            Authentication = new("admin", "secret"),
+            TrustsLocalUsers = isTrusted,
+        };
+        await using ApiFixture api = await ApiFixture.StartAsync(options: options);
+        Assert.Equal(expected, (await api.SendAsync("PATCH", "/config", Secret)).Status);
+        Assert.Equal(401, (await api.SendAsync("PATCH", "/config", Secret, ("Authorization", "Basic d3Jvbmc6d3Jvbmc="))).Status);
+        Assert.Equal(401, (await api.SendAsync("PATCH", "/config", Secret, ("Origin", $"{api.Client.BaseAddress}".TrimEnd('/')))).Status);
+        Assert.Equal(401, (await api.SendAsync("POST", "/raft/tokens", "{}")).Status);
+    }
+
+    [Theory]
     [InlineData(AddressFamily.InterNetwork)]
     [InlineData(AddressFamily.InterNetworkV6)]
     public async Task Only_an_open_connection_of_this_machine_has_a_user(AddressFamily family)
