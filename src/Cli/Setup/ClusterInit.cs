@@ -127,7 +127,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             : await machine.FindPostgresAsync(major, cancellation);
         if (major is not null && postgres?.Major != major)
             throw new CliException($"The backup is of PostgreSQL {major}. Name the binaries of that version with --bin-dir.");
-        NodePlan plan = await machine.PlanAsync(request.Scope, address, postgres, port, NodePlan.DefaultApiPort, raftPort);
+        NodePlan plan = await machine.PlanAsync(request.Scope, file, address, postgres, port, NodePlan.DefaultApiPort, raftPort);
         if (adoption is not null) plan = plan with { Postgres = adoption.Plan };
 
         if (await calling is { } caller)

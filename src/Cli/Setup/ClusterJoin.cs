@@ -36,7 +36,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         if (file is null)
         {
             token ??= AskForToken(terminal, WhyTokenIsNeeded());
-            file = machine.FileOf(token.Scope);
+            file = machine.FileOf(token);
         }
         var service = new AgentService(file, machine.User, terminal);
         if (machine.Choices.Start == StartMode.Service) await service.RequireUnitAsync(cancellation);
@@ -97,7 +97,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         (NodeAddresses Member, ServerInventory Needs)? source = request.IsWitness ? null : await cluster.SourceAsync(machine.Name, cancellation);
         Installation? postgres = source is var (_, needs) ? await machine.FindPostgresAsync(needs.Version / 10_000, cancellation) : null;
         NodeAddresses model = source?.Member ?? cluster.Sponsor;
-        NodePlan plan = await machine.PlanAsync(token.Scope, address, postgres,
+        NodePlan plan = await machine.PlanAsync(token.Scope, file, address, postgres,
             PortOf(model.PostgresAddress) ?? NodePlan.DefaultPort, MemberChecks.Api(model).Port, PortOf(model.RaftAddress) ?? NodePlan.DefaultRaftPort);
         NodeAddresses? replaced = cluster.Predecessor(plan.Addresses, request.Replaces);
         NodeAddresses[] members = [.. cluster.Members.Where(member => member != replaced)];

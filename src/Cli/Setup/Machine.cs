@@ -7,6 +7,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Tls;
 
@@ -42,6 +43,17 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
     public string FileOf(string scope) => PlainName().IsMatch(scope)
         ? choices.File ?? $"{AgentService.ConfigurationDirectory}/{scope}.yml"
         : throw new CliException($"'{InputLimits.Brief(scope)}' cannot be used as the name of the cluster. Use up to 50 letters, digits, '-', '_' and '.'.", 2);
+
+    /// <summary>The file of a joining node: the one that an earlier run has written, or one with the name that the members use.</summary>
+    /// <exception cref="CliException">The token has an unusable name.</exception>
+    public string FileOf(JoinToken token)
+    {
+        string usual = FileOf(InstanceOf(token.Scope));
+        return token.Instance is null || Path.Exists(usual) ? usual : FileOf(token.Instance);
+    }
+
+    /// <summary>A scope as the name of a file and of a systemd instance. Patroni allows more characters than <c>init</c> does.</summary>
+    public static string InstanceOf(string scope) => OtherCharacter().Replace(scope[..Math.Min(scope.Length, 50)], "_");
 
     /// <summary>An agent that inherits PATRONI_* variables would use other directories and passwords than the checked ones.</summary>
     /// <exception cref="CliException">A variable sets more than the log or the tags.</exception>
@@ -96,15 +108,14 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
     }
 
     /// <summary>Completes a plan. A file outside /etc/patroni-raft gets its directories beside it.</summary>
-    public async Task<NodePlan> PlanAsync(string scope, string address, Installation? postgres, int port, int apiPort, int raftPort)
+    public async Task<NodePlan> PlanAsync(string scope, string file, string address, Installation? postgres, int port, int apiPort, int raftPort)
     {
-        string file = FileOf(scope);
         string? beside = Path.GetDirectoryName(file) == AgentService.ConfigurationDirectory ? null : Path.ChangeExtension(file, null);
         string raft = choices.RaftDirectory ?? (beside is null ? $"/var/lib/patroni-raft/{Path.GetFileNameWithoutExtension(file)}/raft" : $"{beside}-raft");
         var plan = new NodePlan(scope, Name, address, choices.ApiPort ?? apiPort, choices.RaftPort ?? raftPort, raft, null) { Site = choices.Site };
         if (postgres is null) return plan;
         // Debian's own cluster is VERSION/main.
-        string data = choices.DataDirectory ?? (beside is null ? $"{User.Home ?? "/var/lib/postgresql"}/{postgres.Major}/{scope}-ha" : $"{beside}-data");
+        string data = choices.DataDirectory ?? (beside is null ? $"{User.Home ?? "/var/lib/postgresql"}/{postgres.Major}/{InstanceOf(scope)}-ha" : $"{beside}-data");
         if (Directory.Exists(Path.Combine(data, LostAndFound)))
             throw new CliException($"{data} contains {LostAndFound}, and PostgreSQL refuses a mount point. Use --data-dir {data}/data.", 2);
         port = choices.Port ?? port;
@@ -224,4 +235,7 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
 
     [GeneratedRegex(@"^[A-Za-z0-9_][A-Za-z0-9_.-]{0,49}\z")]
     private static partial Regex PlainName();
+
+    [GeneratedRegex("^[.-]|[^A-Za-z0-9_.-]")]
+    private static partial Regex OtherCharacter();
 }

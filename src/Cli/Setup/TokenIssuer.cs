@@ -35,7 +35,11 @@ internal static class TokenIssuer
             if (answer is { IsSuccess: true })
             {
                 string key = JoinChannel.GroupKeys(RaftSecurity.Password(password, scope)).First();
-                return new JoinToken(scope, await AdvertisedAsync(cluster.Api, node, cancellation), JoinChannel.Fingerprint(key), secret).Format();
+                InspectionResponse? issuer = (await new Inspector(cluster.Api).InspectAsync(node, new(), cancellation)).Report;
+                // This command may reach the node by loopback, but the new machine needs the node's connect_address.
+                Uri api = ClusterView.BaseAddress(issuer?.Members.FirstOrDefault(member => member.Name == issuer.Name)?.ApiUrl) ?? node;
+                return new JoinToken(scope, api, JoinChannel.Fingerprint(key), secret)
+                { Instance = InstanceOf(cluster.Found.Origin, scope, issuer?.Name) }.Format();
             }
             if (answer is { Status: not 503 }) throw new CliException(Inspector.Describe(node, answer));
             await patience.PauseAsync(answer?.Body ?? failure, "No token was made.", cancellation);
@@ -52,10 +56,14 @@ internal static class TokenIssuer
     /// <summary>Writes a token for another process, which never sees half of it.</summary>
     public static void Write(string path, string token) => DurableFile.Write(path, token + "\n");
 
-    /// <summary>This command may reach the node by loopback, but the new machine needs the node's connect_address.</summary>
-    private static async Task<Uri> AdvertisedAsync(ApiClient api, Uri node, CancellationToken cancellation)
-    {
-        Inspected seen = await new Inspector(api).InspectAsync(node, new(), cancellation);
-        return ClusterView.BaseAddress(seen.Report?.Members.FirstOrDefault(member => member.Name == seen.Report.Name)?.ApiUrl) ?? node;
-    }
+    /// <summary>
+    /// The systemd instance of a member's file, so that a cluster has one unit name. Null if <c>join</c> would choose that
+    /// name anyway, or if the file is named after its node.
+    /// </summary>
+    internal static string? InstanceOf(string file, string scope, string? node) =>
+        Path.GetFileNameWithoutExtension(file) is var name && file == $"{AgentService.ConfigurationDirectory}/{name}.yml"
+        && name == Machine.InstanceOf(name) && name != Machine.InstanceOf(scope)
+        && node is not null && !name.Contains(node, StringComparison.Ordinal)
+            ? name
+            : null;
 }

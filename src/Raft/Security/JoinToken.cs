@@ -20,6 +20,9 @@ public sealed record JoinToken(string Scope, Uri Api, string Fingerprint, string
     private const string Prefix = "join1_";
     private const int CheckBytes = 3;
 
+    /// <summary>The name of the members' configuration file and systemd instance, if it is not the scope.</summary>
+    public string? Instance { get; init; }
+
     /// <summary>A new secret, or a new claim.</summary>
     public static string NewSecret() => RandomNumberGenerator.GetHexString(2 * PartBytes, lowercase: true);
 
@@ -33,16 +36,20 @@ public sealed record JoinToken(string Scope, Uri Api, string Fingerprint, string
         if (!text.StartsWith(Prefix, StringComparison.Ordinal) || !Base64Url.IsValid(text.AsSpan(Prefix.Length))) return null;
         byte[] bytes = Base64Url.DecodeFromChars(text.AsSpan(Prefix.Length));
         if (bytes.Length < (2 * PartBytes) + CheckBytes || !bytes.AsSpan()[^CheckBytes..].SequenceEqual(Check(bytes[..^CheckBytes]))) return null;
-        return Encoding.UTF8.GetString(bytes[(2 * PartBytes)..^CheckBytes]).Split(' ', 2) is [var url, var scope]
+        // A scope contains no slash.
+        return Encoding.UTF8.GetString(bytes[(2 * PartBytes)..^CheckBytes]).Split(' ', 2) is [var url, var names]
+            && names.Split('/', 2) is [var scope, .. var instance]
             && Uri.TryCreate(url, UriKind.Absolute, out Uri? api) && api.Scheme is "http" or "https"
             ? new(scope, api, Convert.ToHexStringLower(bytes[..PartBytes]), Convert.ToHexStringLower(bytes[PartBytes..(2 * PartBytes)]))
+            { Instance = instance.FirstOrDefault() }
             : null;
     }
 
     /// <summary>The token as one word that needs no quoting in a shell.</summary>
     public string Format()
     {
-        byte[] bytes = [.. Convert.FromHexString(Fingerprint + Secret), .. Encoding.UTF8.GetBytes($"{Api.GetLeftPart(UriPartial.Authority)} {Scope}")];
+        string names = Instance is null ? Scope : $"{Scope}/{Instance}";
+        byte[] bytes = [.. Convert.FromHexString(Fingerprint + Secret), .. Encoding.UTF8.GetBytes($"{Api.GetLeftPart(UriPartial.Authority)} {names}")];
         return Prefix + Base64Url.EncodeToString([.. bytes, .. Check(bytes)]);
     }
 
