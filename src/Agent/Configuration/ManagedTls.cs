@@ -18,12 +18,30 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
     /// <summary>The certificate that the operator has chosen in PostgreSQL's configuration files.</summary>
     public (string Certificate, string Key)? OwnFiles { get; init; }
 
+    /// <inheritdoc cref="TlsState.ReplacesPlaceholder"/>
+    public bool ReplacesPlaceholder { get; init; }
+
+    /// <inheritdoc cref="OwnCertificate.IsAbsent"/>
+    private bool LacksOwnFiles { get; init; }
+
     /// <summary>Reads a node's files. Null if the node has no managed TLS, or if this user cannot read the files.</summary>
     public static ManagedTls? Read(string? raftDirectory) => raftDirectory is null ? null : Of(new(raftDirectory), new TlsDirectory(raftDirectory).Read());
 
     /// <summary>The effect of a state.</summary>
     public static ManagedTls? Of(TlsDirectory files, TlsState? state) =>
-        state is null ? null : new(files, state.Mode, state.Roots(), state.ContinueRotation() is not null) { IsAltered = state.IsTemporary() };
+        state is null ? null : new(files, state.Mode, state.Roots(), state.ContinueRotation() is not null)
+        {
+            IsAltered = state.IsTemporary(),
+            ReplacesPlaceholder = state.ReplacesPlaceholder,
+        };
+
+    /// <summary>The effect on a node whose PostgreSQL has these configuration files.</summary>
+    public ManagedTls With(OwnCertificate own) => this with
+    {
+        IsAltered = IsAltered || own.IsAltered,
+        OwnFiles = (ReplacesPlaceholder ? own.WithoutPlaceholder() : own).Files,
+        LacksOwnFiles = own.IsAbsent,
+    };
 
     /// <summary>Whether the operator's configuration decides about the certificate of PostgreSQL.</summary>
     public static bool IsOverridden(PostgresSettings settings) =>
@@ -43,6 +61,8 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
 
     internal PostgresSettings Apply(PostgresSettings settings, bool isStandbyCluster)
     {
+        if (ReplacesPlaceholder && PlaceholderCertificate.IsSelectedBy(settings.Parameters, LacksOwnFiles))
+            settings = settings with { Parameters = settings.Parameters.RemoveRange(PlaceholderCertificate.Parameters) };
         bool hasParameters = IsOverridden(settings), isOwn = hasParameters || OwnFiles is not null;
         // The operator's files are named again, so that PostgreSQL can start right after an ALTER SYSTEM RESET.
         (string certificate, string key) = OwnFiles ?? (Files.CertificateFile, Files.CertificateFile);

@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.StateMachine.Tls;
 using static Patroni.Raft.Agent.Setup.Finding;
@@ -26,7 +27,10 @@ public static class TlsChecklist
                 && settings.Replication.Options.GetValueOrDefault("sslmode") is not ("verify-ca" or "verify-full")
                 ? "replication is not verified, because only some members have their own ssl parameters" : null);
         return Of("postgres-tls", "PostgreSQL has a valid certificate, and replication is encrypted", Warning,
-            problem is null ? null : $"{problem}; {(seen.IsOffered == false && node.Tls is null ? Enable : Repair)}");
+            PlaceholderCertificate.Find(settings) is { Obstacle: null }
+                ? $"PostgreSQL has the distribution's placeholder certificate, so clients cannot verify the cluster; {Enable}"
+            : problem is null ? null
+            : $"{problem}; {(seen.IsOffered == false && node.Tls is null ? Enable : Repair)}");
     }
 
     private static async Task<string?> ProblemOfApiAsync(NodeConfiguration node, CancellationToken cancellation)

@@ -71,7 +71,7 @@ public sealed partial class TlsManager(
     };
 
     /// <summary>The value of <see cref="MemberReport.HasOwnCertificate"/>.</summary>
-    public bool IsReplaced(PostgresSettings settings) => installed is not null && (chosen.IsConfigured || ManagedTls.IsOverridden(settings));
+    public bool IsReplaced(PostgresSettings settings) => installed is not null && (IsConfigured(chosen) || ManagedTls.IsOverridden(settings));
 
     /// <summary>Renews an expired certificate before any server uses it, and starts the background work.</summary>
     /// <returns>Null, or why the node must not start. Without its files, it would accept unencrypted connections.</returns>
@@ -101,7 +101,8 @@ public sealed partial class TlsManager(
     public async Task<string?> TakeAsync(TlsState state)
     {
         await ReviewAsync(state);
-        return State?.WithoutKeys() == state.WithoutKeys() ? null : state.MayReplace(State) ? failure : "another 'tls' command has changed the cluster";
+        return State is { } own && own.WithoutKeys() == state.After(own).WithoutKeys() ? null
+            : state.MayReplace(State) ? failure : "another 'tls' command has changed the cluster";
     }
 
     /// <inheritdoc/>
@@ -160,9 +161,13 @@ public sealed partial class TlsManager(
         }
     }
 
+    /// <summary>A placeholder that returns with a clone must not make the other members and the proxies stop verifying.</summary>
+    private bool IsConfigured(OwnCertificate own) =>
+        (installed is { State.ReplacesPlaceholder: true } ? own.WithoutPlaceholder() : own).IsConfigured;
+
     /// <summary>The settings of PostgreSQL, or null if the operator has chosen its certificate.</summary>
     private PostgresSettings? ManagedSettings(OwnCertificate own) =>
-        !own.IsConfigured && AgentSettings.ForPostgres(configuration.Current, cluster.Current.State.Settings) is { HasManagedCertificate: true } settings
+        !IsConfigured(own) && AgentSettings.ForPostgres(configuration.Current, cluster.Current.State.Settings) is { HasManagedCertificate: true } settings
             ? settings
             : null;
 
@@ -248,7 +253,7 @@ public sealed partial class TlsManager(
     /// <summary>Also restores files that were deleted or changed while the agent runs.</summary>
     private void Install(TlsState state, string pem)
     {
-        if (configuration.Current.IsWitness) state = state.WithoutKeys();
+        state = (configuration.Current.IsWitness ? state.WithoutKeys() : state).After(State);
         Installed next = state == State && pem == installed!.Pem ? installed : Installed.Of(state, pem) ?? throw new IOException("the CA is damaged");
         // PostgreSQL may have loaded a file that another program has put there.
         if (DurableFile.TryRead(files.CertificateFile) != pem) certificateOfPostgres = null;
@@ -274,7 +279,7 @@ public sealed partial class TlsManager(
         lock (publishing)
         {
             if (ManagedTls.Of(files, installed?.State) is { } tls)
-                configuration.Apply(tls with { IsAltered = tls.IsAltered || chosen.IsAltered || isOwnElsewhere, OwnFiles = chosen.Files });
+                configuration.Apply((tls with { IsAltered = tls.IsAltered || isOwnElsewhere }).With(chosen));
         }
     }
 

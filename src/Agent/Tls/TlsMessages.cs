@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 
@@ -29,7 +30,11 @@ public sealed record TlsRequest(
 public sealed record TlsReply(
     IReadOnlyList<TlsMember> Members, TlsState? State = null, string? Certificate = null, string? Refusal = null, string? Pending = null,
     bool HasOwnCertificate = false, string? VirtualAddress = null, bool IsRequired = false, string? Configuration = null,
-    IReadOnlyList<ProxyHost>? Proxies = null, string? VirtualIp = null);
+    IReadOnlyList<ProxyHost>? Proxies = null, string? VirtualIp = null)
+{
+    /// <summary>The placeholder certificate that PostgreSQL uses. Only the reply to a goal has it.</summary>
+    public PlaceholderCertificate? Placeholder { get; init; }
+}
 
 /// <summary>A node, with the address of its PostgreSQL if that is known.</summary>
 public sealed record TlsMember(string Name, string ApiUrl, bool IsWitness, string? Host = null, int? Port = null);

@@ -1,13 +1,18 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Tls;
 
 /// <summary>Measures a database node before and after each step of <c>tls enable</c> and <c>tls rotate-ca</c>.</summary>
 public static class TlsReadiness
 {
+    private const string KeepCommand = "'patroni-raft edit-config -p ssl=on'";
+
     /// <summary>Why the node cannot reach a mode, or null.</summary>
     public static async Task<string?> WhyRefusedAsync(PostgresSettings settings, TlsMode goal, CancellationToken cancellation)
     {
@@ -25,11 +30,23 @@ public static class TlsReadiness
         {
             (_, null) => $"{seen.Problem}. Start PostgreSQL",
             (true, false) => "PostgreSQL offers no TLS, and the configuration sets ssl, ssl_cert_file or ssl_key_file. Remove these parameters",
-            (false, true) => "PostgreSQL has a certificate from its own configuration files. To keep it, run 'patroni-raft edit-config -p ssl=on'. "
-                + "To replace it, remove the ssl parameters from those files, and reload",
+            (false, true) => PlaceholderCertificate.Find(settings) switch
+            {
+                { Obstacle: null } => null,
+                { Obstacle: var obstacle } => $"PostgreSQL must keep its placeholder certificate, because {obstacle}. Or run {KeepCommand}",
+                // Removing the parameters now would turn TLS off.
+                null => $"PostgreSQL has a certificate from its own configuration files. To keep it, run {KeepCommand}. "
+                    + "That is also the first step of 'Replace your own certificates' in docs/tls.md",
+            },
             _ => null,
         };
     }
+
+    /// <summary>The placeholder certificate that a member uses, or null. Reads the operator's files.</summary>
+    public static PlaceholderCertificate? PlaceholderOf(PostgresSettings settings, ClusterState cluster) =>
+        PlaceholderCertificate.Find(settings) is not { } found ? null
+        : cluster.FeatureLevel < FeatureLevels.ProfileLevel ? new("some agents cannot replace it. Upgrade every agent")
+        : found;
 
     /// <summary>Why a running PostgreSQL does not follow a state yet, or null.</summary>
     public static async Task<string?> WhyPendingAsync(PostgresSettings settings, TlsState state, CancellationToken cancellation)

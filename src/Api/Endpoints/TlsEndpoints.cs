@@ -56,6 +56,9 @@ internal static class TlsEndpoints
             request.WantsKeys ? state : state?.WithoutKeys(),
             request.Order is { } order && state?.Signer.Key is not null ? CertificateIssuer.Issue(state.Signer, order, DateTimeOffset.UtcNow) : null,
             refusal, pending, settings is not null && ManagedTls.IsOverridden(settings), TlsSettings.EndpointOf(node),
-            tls.IsRequired, request.WantsConfiguration ? cluster.Config.Json : null, cluster.Proxies, TlsSettings.VirtualIpOf(node));
+            tls.IsRequired, request.WantsConfiguration ? cluster.Config.Json : null, cluster.Proxies, TlsSettings.VirtualIpOf(node))
+        {
+            Placeholder = settings is null || request.Goal is null ? null : TlsReadiness.PlaceholderOf(settings, cluster),
+        };
     }
 }

@@ -1,4 +1,5 @@
 using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Tls;
 
@@ -13,6 +14,13 @@ internal sealed class TlsRollout(FoundCluster cluster, Terminal terminal)
         ? new(RaftSecurity.Password(password, scope), cluster.Ctl, Limit)
         : throw new CliException("Managed TLS needs the raft.password of the cluster. Run the command on a member as root or postgres, or use -c FILE. "
             + $"{cluster.PasswordProblem ?? "A cluster without raft.password uses its own certificates, as in docs/tls.md"}.");
+
+    /// <summary>The placeholder certificates that the last <see cref="SurveyAsync"/> with a goal has found, by member.</summary>
+    public IReadOnlyDictionary<string, PlaceholderCertificate> Placeholders { get; private set; } =
+        new Dictionary<string, PlaceholderCertificate>();
+
+    /// <summary>Whether no member must keep a placeholder. The members replace theirs together or not at all.</summary>
+    public bool MayReplacePlaceholders => Placeholders.Values.All(static one => one.Obstacle is null);
 
     /// <summary>The view of the first node that answers.</summary>
     public async Task<TlsReply> ReadAsync(CancellationToken cancellation)
@@ -35,7 +43,16 @@ internal sealed class TlsRollout(FoundCluster cluster, Terminal terminal)
         foreach (TlsMember member in (await ReadAsync(cancellation)).Members)
             all.Add((member, await AskAsync(member, new(WantsKeys: true, Goal: goal), cancellation)));
 
-        string[] own = [.. all.Where(static one => one.Reply.HasOwnCertificate).Select(static one => one.Member.Name)];
+        Placeholders = all.Where(static one => one.Reply.Placeholder is not null)
+            .ToDictionary(static one => one.Member.Name, static one => one.Reply.Placeholder!);
+        foreach ((string name, PlaceholderCertificate kept) in Placeholders.Where(static one => one.Value.Obstacle is not null))
+            terminal.Error.WriteLine($"Warning: {name} keeps its placeholder certificate, because {kept.Obstacle}. Then repeat the command.");
+        string[] own =
+        [
+            .. from one in all
+               where one.Reply.Placeholder is null ? one.Reply.HasOwnCertificate : !MayReplacePlaceholders
+               select one.Member.Name,
+        ];
         if (own.Length > 0 && own.Length < all.Count(static one => !one.Member.IsWitness))
             throw new CliException($"PostgreSQL has its own ssl parameters only on {string.Join(", ", own)}. Set them on all database nodes or on none.");
         if (own.Length > 0) terminal.Output.WriteLine("PostgreSQL keeps its own certificates, which the agents neither renew nor verify.");

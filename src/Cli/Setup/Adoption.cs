@@ -17,7 +17,21 @@ internal sealed partial class Adoption
     private readonly ClientTarget target;
     private readonly RunningInstance instance;
 
-    private Adoption(ClientTarget target, RunningInstance instance) => (this.target, this.instance) = (target, instance);
+    private Adoption(ClientTarget target, RunningInstance instance, PlaceholderCertificate? placeholder)
+    {
+        (this.target, Placeholder) = (target, placeholder);
+        OffersTls = instance.Settings.GetValueOrDefault("ssl") == "on";
+        // In the new configuration, these parameters would be the operator's choice. The server's own files keep them.
+        IEnumerable<string> omitted = placeholder is { Obstacle: null }
+            ? PlaceholderCertificate.Parameters.Where(name => OffersTls || name != "ssl")
+            : [];
+        this.instance = instance with { Settings = instance.Settings.RemoveRange(omitted) };
+    }
+
+    /// <summary>Null unless the server's certificate is the distribution's placeholder.</summary>
+    public PlaceholderCertificate? Placeholder { get; }
+
+    public bool OffersTls { get; }
 
     public PostgresPlan Plan => new(int.Parse(instance.Always["port"]), instance.BinDirectory ?? "", instance.Always["data_directory"], null);
 
@@ -50,7 +64,9 @@ internal sealed partial class Adoption
             : rules != Path.Combine(Path.GetDirectoryName(instance.Always["config_file"])!, "pg_hba.conf")
                 ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/migration.md"
             : null;
-        return refusal is null ? new(target, instance) : throw new CliException($"The server cannot be adopted: {refusal}.");
+        if (refusal is not null) throw new CliException($"The server cannot be adopted: {refusal}.");
+        string? certificate = instance.Settings.GetValueOrDefault("ssl_cert_file");
+        return new(target, instance, machine.User.Run(() => PlaceholderCertificate.Of(certificate, data)));
     }
 
     /// <summary>Takes the inventory, and prints what cannot be carried over. Changes nothing.</summary>
@@ -68,6 +84,12 @@ internal sealed partial class Adoption
             .. report.Forecast(),
             .. instance.PendingRestart.Select(static name => $"A new value of {name} waits for a restart. To keep the change, repeat it with edit-config."),
         ];
+        if (OffersTls && node.Tls is not null && Placeholder is { Obstacle: var obstacle })
+        {
+            notes.Add(obstacle is null
+                ? "The managed certificate replaces the placeholder. A client that verifies the placeholder needs the CA from 'patroni-raft tls show'."
+                : $"The server keeps its placeholder certificate, because {obstacle}. Then run 'patroni-raft tls enable'.");
+        }
         if (HasSecretRule) notes.Add("pg_hba.conf contains a secret, so its rules stay in postgresql.pg_hba of each node's file. Change them there.");
         foreach (string note in notes) machine.Terminal.Output.WriteLine($"Note: {note}");
         return report;

@@ -48,6 +48,7 @@ internal sealed class AdoptionReport(InstanceInventory before, PostgresSettings 
         InventoryItem.Slot => $"The {item} stays on this node only. To keep it through a failover, see docs/settings.md.",
         InventoryItem.Unlogged => $"A switchover or failover empties the unlogged tables of the database {item.Database}, which has {item.Value}.",
         InventoryItem.Tablespace => $"The {item} needs the empty directory {item.Value} on every node that joins.",
+        InventoryItem.File when settings.HasManagedCertificate && PlaceholderCertificate.Parameters.Contains(item.Name) => null,
         InventoryItem.File when before.Settings[item.Name].Value.Replace("FILE:", "", StringComparison.Ordinal) is ['/', ..] path =>
             $"{item.Name} names {path}. Provide that path on every node that joins.",
         _ => null,

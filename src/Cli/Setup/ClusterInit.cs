@@ -157,7 +157,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
         if (saved is null && !HostChecks.IsFirstStart(node)) throw EarlierNode(plan);
         TlsState? tls = followed is not null ? followed.Tls
-            : adopts ? await AdoptedTlsAsync(node, cancellation)
+            : adoption is not null ? await AdoptedTlsAsync(node, adoption, cancellation)
             : NewTls(isRequired: source is null || (source.RequiresTls ?? request.IsProduction));
         node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls));
         if (adoption is not null) report = await adoption.ReviewAsync(machine, node, cancellation);
@@ -184,22 +184,25 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         + "Restore that node's configuration file, move the directory away, or use --raft-dir.");
 
     /// <summary>An adopted server has clients, which need TLS only at the operator's request.</summary>
-    private async Task<TlsState?> AdoptedTlsAsync(NodeConfiguration node, CancellationToken cancellation)
+    private async Task<TlsState?> AdoptedTlsAsync(NodeConfiguration node, Adoption adoption, CancellationToken cancellation)
     {
         PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson));
-        string? refusal = await TlsReadiness.WhyRefusedAsync(settings, request.IsProduction ? TlsMode.Required : TlsMode.Verified, cancellation);
+        TlsMode goal = request.IsProduction ? TlsMode.Required : TlsMode.Verified;
+        string? refusal = await machine.User.RunAsync(() => TlsReadiness.WhyRefusedAsync(settings, goal, cancellation));
+        TlsState state = NewTls(request.IsProduction) with { ReplacesPlaceholder = adoption.Placeholder?.Obstacle is null };
         if (request.IsProduction)
-            return refusal is null ? NewTls(isRequired: true) : throw new CliException($"--production: {refusal}. Or adopt the server without --production.");
+            return refusal is null ? state : throw new CliException($"--production: {refusal}. Or adopt the server without --production.");
         // Most clients use TLS as soon as the server offers it, and other rules then apply to them.
-        if (!ManagedTls.IsOverridden(settings) && HbaRules.Parse(settings.PgHba).DependOnTls)
+        if (!adoption.OffersTls && HbaRules.Parse(settings.PgHba).DependOnTls)
             refusal ??= "pg_hba has hostssl or hostnossl lines, so TLS could change which clients may log in. Check those lines";
-        if (refusal is null) return NewTls(isRequired: false);
+        if (refusal is null) return state;
         terminal.Error.WriteLine($"Warning: TLS stays as it is, because {refusal}. Then run 'patroni-raft tls enable'.");
         return null;
     }
 
     private static TlsState NewTls(bool isRequired) =>
-        new(1, isRequired ? TlsMode.Required : TlsMode.Verified, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow));
+        new(1, isRequired ? TlsMode.Required : TlsMode.Verified, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow))
+        { ReplacesPlaceholder = true };
 
     private string InterfaceFor(VirtualAddress vip)
     {

@@ -78,8 +78,16 @@ internal static class TlsVerbs
 
         // The way back must not wait for a requirement that a member cannot meet.
         if (state?.Mode > goal) state = state.Towards(goal);
-        if (state is not null) await rollout.CatchUpAsync(state, cancellation);
-        for (state ??= new(1, TlsMode.Offered, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow)); state is not null; state = state.Towards(goal))
+        bool isNew = state is null;
+        state ??= new(1, TlsMode.Offered, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow));
+        if (rollout.MayReplacePlaceholders)
+        {
+            state = state with { ReplacesPlaceholder = true };
+            if (rollout.Placeholders.Count > 0)
+                terminal.Output.WriteLine($"The managed certificate replaces the placeholder on {string.Join(", ", rollout.Placeholders.Keys)}.");
+        }
+        if (!isNew) await rollout.CatchUpAsync(state, cancellation);
+        for (; state is not null; state = state.Towards(goal))
         {
             await rollout.SpreadAsync(state, cancellation);
             terminal.Output.WriteLine(state.Mode switch

@@ -29,7 +29,7 @@ internal static class EffectiveConfig
         }
         else if (node.Tls is { } tls)
         {
-            node = node.With(tls with { OwnFiles = OwnCertificate.Read(settings).Files });
+            node = node.With(tls.With(OwnCertificate.Read(settings)));
         }
 
         // GET /state does not say whether the demotion of a standby cluster has ended.

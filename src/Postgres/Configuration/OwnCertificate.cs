@@ -6,9 +6,22 @@ namespace Patroni.Raft.Postgres.Configuration;
 /// <param name="IsConfigured">Whether any file does so. An edit of the agent's postgresql.conf lasts until the next rewrite.</param>
 public readonly record struct OwnCertificate((string Certificate, string Key)? Files, bool IsAltered, bool IsConfigured)
 {
+    /// <summary>Whether the files name only a placeholder, or are missing because a clone has not brought them yet.</summary>
+    public bool IsAbsent { get; private init; }
+
+    /// <summary>Whether <see cref="IsConfigured"/> holds only because of a placeholder.</summary>
+    private bool ConfiguresPlaceholder { get; init; }
+
     /// <summary>The files that <see cref="Read"/> reads, without those that they include.</summary>
     public static string[] SourcesOf(PostgresSettings settings) =>
         [Path.Combine(settings.DataDir, "postgresql.auto.conf"), new UserFiles(settings).Configuration, new UserFiles(settings).Own];
+
+    /// <summary>The choice if a <see cref="PlaceholderCertificate"/> does not count. The agent cannot override ALTER SYSTEM.</summary>
+    public OwnCertificate WithoutPlaceholder() => IsAltered ? this : this with
+    {
+        Files = PlaceholderCertificate.Is(Files?.Certificate) ? null : Files,
+        IsConfigured = IsConfigured && !ConfiguresPlaceholder,
+    };
 
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static OwnCertificate Read(PostgresSettings settings)
@@ -19,9 +32,14 @@ public readonly record struct OwnCertificate((string Certificate, string Key)? F
         IReadOnlyDictionary<string, string> altered = user.AlterSystem, own = With([]);
         IReadOnlyDictionary<string, string> configured = With(UserFileReading.ValuesOf(new UserFiles(settings).Configuration));
         string certificate = own.GetValueOrDefault("ssl_cert_file", "server.crt"), key = own.GetValueOrDefault("ssl_key_file", "server.key");
-        bool isChosen = (IsOn(own) == true || altered.ContainsKey("ssl_cert_file")) && !ServerCertificate.IsManaged(certificate)
+        bool exists = !ServerCertificate.IsManaged(certificate)
             && File.Exists(Path.Combine(settings.DataDir, certificate)) && File.Exists(Path.Combine(settings.DataDir, key));
-        return new(isChosen ? (certificate, key) : null, Replaces(altered), Replaces(configured));
+        bool isChosen = exists && (IsOn(own) == true || altered.ContainsKey("ssl_cert_file"));
+        return new(isChosen ? (certificate, key) : null, Replaces(altered), Replaces(configured))
+        {
+            IsAbsent = PlaceholderCertificate.Is(certificate) || (!exists && (user.Own.IsEmpty || ServerCertificate.IsManaged(certificate))),
+            ConfiguresPlaceholder = IsOn(configured) != false && PlaceholderCertificate.Is(configured.GetValueOrDefault("ssl_cert_file")),
+        };
     }
 
     private static bool? IsOn(IReadOnlyDictionary<string, string> values) => values.TryGetValue("ssl", out string? ssl) ? ParameterValue.ParseBool(ssl) : null;

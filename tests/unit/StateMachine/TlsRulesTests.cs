@@ -12,6 +12,17 @@ public sealed class TlsRulesTests
     private static readonly TlsAuthority Old = CertificateIssuer.NewAuthority(Now), New = CertificateIssuer.NewAuthority(Now);
     private static readonly TlsState First = new(1, TlsMode.Offered, Old);
 
+    [Fact]
+    public void Replacement_of_the_placeholder_survives_every_transition_and_conflicts_with_none()
+    {
+        TlsState replacing = First with { ReplacesPlaceholder = true };
+        Assert.True(replacing.MayReplace(First) && First.MayReplace(replacing));
+        Assert.False((replacing with { Signer = New }).MayReplace(First));
+        Assert.True(First.Towards(TlsMode.Required)!.After(replacing).ReplacesPlaceholder);
+        Assert.False(First.Towards(TlsMode.Required)!.After(First).ReplacesPlaceholder);
+        Assert.True(replacing.BeginRotation(New)!.ContinueRotation()!.ContinueRotation()!.ReplacesPlaceholder);
+    }
+
     [Theory]
     [InlineData(-200, false)]
     [InlineData(-2, false)]
