@@ -9,6 +9,7 @@ using Patroni.Raft.Cli.Completion;
 using Patroni.Raft.Cli.Doctor;
 using Patroni.Raft.Cli.Hardening;
 using Patroni.Raft.Cli.Help;
+using Patroni.Raft.Cli.Migration;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Proxies;
 using Patroni.Raft.Cli.Restoring;

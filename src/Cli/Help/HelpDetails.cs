@@ -19,7 +19,7 @@ internal static class HelpDetails
         "run" => "SIGHUP reloads the configuration. SIGTERM stops PostgreSQL and releases the lease.",
         "witness" => "With a witness, a cluster of two PostgreSQL nodes survives the loss of one node.",
         "migrate" => "--check reports how each setting is migrated, and exits with 1 if a setting must be corrected. "
-            + "Patroni's file is not changed.",
+            + "It also prints the commands that replace Patroni on this machine. Patroni's file is not changed.",
         "bash" => "To enable completion, run: source <(patroni-raft completion bash)",
         "zsh" => "To enable completion, run after compinit: source <(patroni-raft completion zsh)",
         "fish" => "To enable completion, run: patroni-raft completion fish | source",

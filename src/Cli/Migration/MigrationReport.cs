@@ -44,7 +44,7 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
             .. notices, .. isBefore4 ? OfCallbacks(written) : [],
             .. DebianScripts.PathsIn(old).Select(static path => $"{string.Join('.', path)} is not carried over: it {DebianScripts.Cause}"),
         ];
-        string[] unaffected = [.. Leaves(written).Where(path => !IsIn(path, "raft") && !IsNamed(path, problems, notices))];
+        string[] unaffected = [.. Leaves(written).Intersect(Leaves(old)).Where(path => !IsIn(path, "raft") && !IsNamed(path, problems, notices))];
         IEnumerable<string> stores = StoreExchange.StoresOf(old).SelectMany(store => Leaves(old.Section(store), store));
         return new([.. problems.Select(static problem => problem.ToString())], notices,
             [.. stores.Where(path => !IsKept(path, old, written) && !IsDuty(path, old)), .. DutiesOf(old)], unaffected);

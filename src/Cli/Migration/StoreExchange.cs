@@ -50,13 +50,8 @@ public static class StoreExchange
     /// <param name="text">Patroni's file as it was written; <c>null</c> when it is several.</param>
     /// <param name="old">The same as settings.</param>
     /// <param name="section">The new section.</param>
-    public static string Exchange(string? text, SettingMap old, SettingMap section)
-    {
-        SettingMap wanted = Exchanged(DebianScripts.Without(old), section);
-        return text is not null && Edit(text, old, section) is { } exchanged && WithoutDebianScripts(exchanged) is var edited && Says(edited, wanted)
-            ? edited
-            : string.Concat(wanted.Entries.Select(static entry => YamlText.Block(new SettingMap([entry]))));
-    }
+    public static string Exchange(string? text, SettingMap old, SettingMap section) =>
+        YamlEdit.Apply(text is null ? null : Edit(text, old, section), Exchanged(DebianScripts.Without(old), section));
 
     private static bool IsStore(string key) => key == Raft || LocalConfigurationSchema.ForeignStores.Contains(key, StringComparer.Ordinal);
 
@@ -91,28 +86,6 @@ public static class StoreExchange
         return string.Join('\n', result);
     }
 
-    /// <summary>Deletes each setting with the lines of its value, and with the comment directly above it.</summary>
-    private static string WithoutDebianScripts(string text)
-    {
-        if (ConfigurationFiles.Parse(text, "", new List<ConfigurationProblem>()) is not { } read) return text;
-        string[] lines = text.Split('\n');
-        static int Indent(string line) => line.Length - line.TrimStart().Length;
-        HashSet<int> deleted = [];
-        foreach (string[] path in DebianScripts.PathsIn(read))
-        {
-            int key = read.Section(string.Join('.', path[..^1])).Entries.First(entry => entry.Key == path[^1]).KeyLine - 1;
-            if (key < 0) return text;
-            int depth = Indent(lines[key]);
-            deleted.Add(key);
-            for (int at = key - 1; at >= 0 && Indent(lines[at]) == depth && lines[at][depth..].StartsWith('#'); at--) deleted.Add(at);
-            for (int at = key + 1; at < lines.Length && IsOfValue(lines[at]); at++) deleted.Add(at);
-
-            bool IsOfValue(string line) => Indent(line) > depth || (Indent(line) == depth && line[depth..].StartsWith('-'));
-        }
-
-        return string.Join('\n', lines.Where((_, at) => !deleted.Contains(at)));
-    }
-
     /// <summary>The line behind a section: comments and empty lines before the next one belong to that.</summary>
     private static int EndOf(string[] lines, SettingMap old, int begin)
     {
@@ -120,10 +93,6 @@ public static class StoreExchange
         while (end > begin + 1 && (lines[end - 1].Trim().Length == 0 || lines[end - 1][0] == '#')) end--;
         return end;
     }
-
-    /// <summary>Whether a text has exactly these settings, in whatever order.</summary>
-    private static bool Says(string text, SettingMap wanted) =>
-        ConfigurationFiles.Parse(text, "", new List<ConfigurationProblem>()) is { } read && YamlText.Block(read) == YamlText.Block(wanted);
 
     private static string? HostOf(SettingMap api) =>
         Endpoint.TryParse(SettingReader.Text(api["connect_address"] ?? api["listen"]), out string host, out _)

@@ -23,6 +23,12 @@ internal sealed partial record ExistingServer(string DataDirectory, string[]? De
     /// <summary>Whether Patroni or an agent manages a data directory.</summary>
     public static bool IsManaged(string data) => File.Exists(Path.Combine(data, Postgres.Directories.DataDirectory.DynamicConfigurationFile));
 
+    /// <summary>The cluster of postgresql-common that has this configuration directory, or null.</summary>
+    public static ExistingServer? OfDebian(string data, string configuration) =>
+        configuration.Split('/') is ["", "etc", "postgresql", var version, var name] && Directory.Exists(configuration)
+            ? new(data, [version, name], null)
+            : null;
+
     /// <summary>Needs root. A member of another cluster is never a result, because it must not be stopped behind its agent's back.</summary>
     public static async Task<ExistingServer?> FindAsync(int port, CancellationToken cancellation) =>
         await FindAnyAsync(port, cancellation) is { } server && !IsManaged(server.DataDirectory) ? server : null;

@@ -3,8 +3,8 @@ using Patroni.Raft.Postgres.Setup;
 
 namespace Patroni.Raft.Cli.Setup;
 
-/// <summary>Retires the systemd units of an adopted server, while the server keeps running.</summary>
-internal sealed class OldUnits(AgentUser user, string data, string configuration)
+/// <summary>Retires the systemd units of an adopted or migrated server, while the server keeps running.</summary>
+internal sealed class OldUnits(AgentUser user, string data, string configuration, bool isMigrated = false)
 {
     // The unit is neither stopped nor masked, because that would also affect every service that requires it.
     // systemd deletes the PIDFile and the RuntimeDirectory of a unit that ends.
@@ -32,6 +32,8 @@ internal sealed class OldUnits(AgentUser user, string data, string configuration
     {
         ServerUnit[] units = await ServerUnit.FindAsync(data, configuration, cancellation)
             ?? throw Refusal("systemd does not answer, so the server's unit is unknown. Repeat the command with sudo when 'systemctl status' works.");
+        // A general service that ran Patroni only contains the server until its next restart, and doctor says so.
+        if (isMigrated) units = Array.FindAll(units, static unit => !unit.IsShared);
         if (Array.Find(units, static unit => unit.IsShared) is { } shared)
             throw Refusal($"it runs inside {shared.Name}, which can stop or restart it. Remove the server from that service, and start it with pg_ctl.");
         return user.IsRoot || units.Length == 0 ? units : throw Refusal($"{units[0].Name} can start or stop it. Repeat the command with sudo. {Manual}");
@@ -59,5 +61,6 @@ internal sealed class OldUnits(AgentUser user, string data, string configuration
 
     private static string DropInOf(ServerUnit unit) => $"/etc/systemd/system/{unit.Name}.d/{ServerUnit.DropInName}";
 
-    private static CliException Refusal(string cause) => new($"The server cannot be adopted: {cause}");
+    private CliException Refusal(string cause) =>
+        new($"{(isMigrated ? "The server's unit was not retired" : "The server cannot be adopted")}: {cause}");
 }

@@ -152,7 +152,7 @@ internal sealed class GenerateOptions
     }
 
     /// <summary>What root has to do with a file that only its owner may read; <c>null</c> for everybody else.</summary>
-    internal static string? OwnerNote(string file) => Environment.IsPrivilegedProcess
+    private static string? OwnerNote(string file) => Environment.IsPrivilegedProcess
         ? $"{file} is owned by root, so the agent cannot read the file. Run: chown postgres: {file}"
         : null;
 

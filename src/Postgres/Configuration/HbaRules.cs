@@ -115,6 +115,18 @@ public sealed class HbaRules
             ? first.Method
             : null;
 
+    /// <summary>Whether no line can admit a login without a password.</summary>
+    public bool NeedsPassword(HbaLogin login)
+    {
+        foreach (Line line in lines)
+        {
+            Match match = line.Covers(login);
+            if (match != Match.No && line.Method is "trust" or "ident" or "gss" or "cert") return false;
+            if (match == Match.Yes) break;
+        }
+        return true;
+    }
+
     /// <summary>
     /// The lines of <see cref="TrustedAddresses"/> that admit some login from an address, unless earlier lines take all
     /// of those logins.

@@ -1,4 +1,5 @@
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 
@@ -9,6 +10,10 @@ public static class RewindTrial
     public const string NoHints = "data checksums and wal_log_hints are off; turn wal_log_hints on and restart";
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
+
+    /// <summary>The statement that gives a role the privileges which pg_rewind needs.</summary>
+    public static string GrantTo(string role) =>
+        $"GRANT EXECUTE ON FUNCTION {string.Join(", ", Users.RewindFunctions)} TO {Users.Identifier(role)};";
 
     /// <summary>Why pg_rewind cannot run, with the remedy; or null.</summary>
     public static string? WhyNoProgram(PostgresSettings settings) =>

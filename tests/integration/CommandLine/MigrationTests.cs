@@ -1,7 +1,10 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Patroni.Raft.IntegrationTests.Api;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.IntegrationTests.Setup;
+using Patroni.Raft.Postgres.Provisioning;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -97,6 +100,94 @@ public sealed class MigrationTests(ITestOutputHelper output)
         }
     }
 
+    [Fact]
+    public async Task Cluster_from_Debians_template_needs_no_edited_file_and_replaces_its_nodes()
+    {
+        string page = Repository.Read("docs/migration.md");
+        await using var cluster = new TestCluster(new() { Scope = "sales" });
+        await DebianLayout.PrepareAsync(cluster.Root);
+        await using var patroni = new PatroniAgents(cluster, isSynchronous: true, isDebian: true);
+        using var product = new ProductOnPath("patroni-raft");
+        await using var systemd = new SystemctlStandIn(product.Directory, (machine, verb, unit) => DoAsync(cluster[machine], patroni, verb, unit));
+        var fresh = new SetupNode(cluster.Root, "fresh");
+        try
+        {
+            await cluster.RunAsync(async () =>
+            {
+                foreach (TestNode node in cluster.Nodes) patroni.Start(node);
+                await patroni.WholeAsync();
+                await using Writer writer = await Writer.StartAsync(cluster);
+                await WalkAsync(cluster, product, page, ..page.IndexOf(Back, StringComparison.Ordinal));
+                TestNode primary = await cluster.PrimaryAsync();
+                TestNode[] standbys = [.. cluster.Nodes.Where(node => node != primary)];
+                string[] files = [.. cluster.Nodes.Select(static node => File.ReadAllText(FileOf(node)))];
+
+                // Step 4 of the conversion. Like a script for Patroni, the request has no credentials.
+                await primary.SqlAsync(RewindTrial.GrantTo(TestCluster.ReplicationUser));
+                JsonNode rules = (await primary.GetAsync("/config")).Json!["postgresql"]!["pg_hba"]!.DeepClone();
+                rules.AsArray().Add($"host postgres {TestCluster.ReplicationUser} 127.0.0.1/32 md5");
+                var change = new JsonObject { ["postgresql"] = new JsonObject { ["pg_hba"] = rules } };
+                Assert.Equal(200, (await Rest.SendAsync(HttpMethod.Patch, primary.ApiUrl + "/config", change)).Status);
+
+                await MustAsync($"tls enable -c {FileOf(primary)}");
+                await MustAsync($"tls show -c {FileOf(primary)} >{cluster.Root}/ca.crt");
+                await RequireGreenAsync();
+                Assert.Equal(files, cluster.Nodes.Select(static node => File.ReadAllText(FileOf(node))));
+
+                // One member keeps its file, and a new machine takes the place of the other.
+                foreach (TestNode lost in standbys)
+                {
+                    await DoAsync(lost, patroni, "stop", "patroni-raft@17-main");
+                    foreach (string directory in new[] { lost.DataDirectory, lost.RaftDirectory }) Directory.Delete(directory, recursive: true);
+                    await MustAsync(lost == standbys[0]
+                        ? $"join --replace --file {FileOf(lost)} -d {primary.ApiUrl}"
+                        : $"token -c {FileOf(primary)} | patroni-raft join - --replace --name {lost.Name} {string.Join(' ', fresh.Options[2..])}");
+                    await RequireGreenAsync();
+                }
+                foreach (int port in new[] { primary.PostgresPort, standbys[0].PostgresPort, fresh.Port })
+                {
+                    await Shell.MustAsync($"{cluster.PostgresBinaries}/psql", "-Xc", "SELECT 1", $"host=127.0.0.1 port={port} user=postgres "
+                        + $"password={TestCluster.SuperuserPassword} sslmode=verify-full sslrootcert={cluster.Root}/ca.crt");
+                }
+                await writer.MoreAsync(20);
+                await writer.StopAsync();
+                Assert.Empty(writer.Failures);
+
+                async Task RequireGreenAsync()
+                {
+                    // A test's node has no unit and no disk of its own, and inherits a variable of the test runner.
+                    // The other checks are the work of harden and backup setup.
+                    const string Unrelated = "service|storage|placement|backups|api-tls|profile|tuning|configuration .*PATRONI_RAFT_ROOT";
+                    string shown = "";
+                    await Wait.UntilAsync("doctor to have no other warning", async () =>
+                    {
+                        (_, shown) = await product.BashAsync($"patroni-raft doctor -c {FileOf(primary)}", Wait.Seconds);
+                        output.WriteLine(string.Join('\n', Regex.Matches(shown, "^(warning|failed) .*", RegexOptions.Multiline)));
+                        return shown.Contains("3 voters", StringComparison.Ordinal)
+                            && !Regex.IsMatch(shown, $"^(warning|failed) +(?!{Unrelated})\\S", RegexOptions.Multiline);
+                    });
+                }
+            });
+        }
+        catch (ScenarioFailedException e)
+        {
+            throw new ScenarioFailedException($"{e.Message}\n{patroni.Describe()}", e);
+        }
+        finally
+        {
+            // join has started these agents in the background.
+            foreach (SetupNode joined in cluster.Nodes.Where(static node => !node.AgentRuns)
+                .Select(static node => new SetupNode(node.Directory, Path.GetFileNameWithoutExtension(FileOf(node)))).Append(fresh))
+                await joined.CrashAsync();
+        }
+
+        async Task MustAsync(string arguments)
+        {
+            (int code, string shown) = await product.BashAsync($"patroni-raft {arguments}", 240);
+            Assert.True(code == 0, $"'{arguments}' ended with {code}: {shown}");
+        }
+    }
+
     /// <summary>Has Patroni make its synchronous standby the primary. Whose turn that is may change until it hears of it; then it refuses.</summary>
     private static Task<TestNode> SwitchOverAsync(TestCluster cluster) => Wait.ForAsync("Patroni to begin a switchover", async () =>
     {
@@ -142,9 +233,9 @@ public sealed class MigrationTests(ITestOutputHelper output)
     {
         (string OfPage, string Here)[] places =
         [
-            ("/etc/patroni/config.yml", PatroniAgents.FileOf(node)), ("/etc/patroni-raft/main.yml", FileOf(node)),
-            ("/var/lib/patroni-raft/main/raft", node.RaftDirectory), ("/var/lib/postgresql/15/main", node.DataDirectory),
+            ("/etc/patroni/17-main.yml", PatroniAgents.FileOf(node)), ("/etc/patroni-raft/17-main.yml", FileOf(node)),
         ];
+        if (command.Contains("migrate --check", StringComparison.Ordinal)) command += $" --output {FileOf(node)}";
         command = places.Aggregate(command, static (text, place) => text.Replace(place.OfPage, place.Here, StringComparison.Ordinal));
         (int code, string text) = await product.BashAsync(command, Wait.Seconds, new()
         {
@@ -160,8 +251,10 @@ public sealed class MigrationTests(ITestOutputHelper output)
 
     private static async Task DoAsync(TestNode node, PatroniAgents patroni, string verb, string unit)
     {
+        if (verb == "show") return;
         bool isStart = verb is "start" or "enable";
-        if (unit == "patroni")
+        Assert.Contains(unit, (string[])["patroni@17-main", "patroni-raft@17-main"]);
+        if (unit == "patroni@17-main")
         {
             if (isStart) patroni.Start(node);
             else await patroni.StopAsync(node);

@@ -26,7 +26,10 @@ public sealed class PlainPostgresTests
             .Select(static block => block.Groups[1].Value).Where(static block => !block.StartsWith("sudo", StringComparison.Ordinal))];
         string variables = $"DATA={primary.Data} CONF={primary.Data} BIN={Product.PostgresBinaries} RAFT={primary.RaftDirectory}\n";
 
+        // As the scripts of Debian's Patroni package leave it.
+        await File.WriteAllTextAsync($"{primary.Data}/start.conf", "manual\n");
         await Shell.MustAsync("sh", "-ec", variables + Blocks("sh")[0]);
+        Assert.Equal("auto\n", await File.ReadAllTextAsync($"{primary.Data}/start.conf"));
         Directory.Delete(primary.RaftDirectory, recursive: true);
         await Shell.MustAsync("sh", "-ec", variables + Blocks("sh")[1]);
         await primary.SqlAsync(Assert.Single(Blocks("sql")));

@@ -13,7 +13,7 @@ internal sealed class PatroniAgents : IAsyncDisposable
     private readonly Process etcd;
 
     /// <summary>Starts etcd, and writes a configuration for every node.</summary>
-    public PatroniAgents(TestCluster cluster, bool isSynchronous)
+    public PatroniAgents(TestCluster cluster, bool isSynchronous, bool isDebian = false)
     {
         this.cluster = cluster;
         string client = $"http://127.0.0.1:{etcdPort}", peer = $"http://127.0.0.1:{Ports.Free()}";
@@ -23,7 +23,7 @@ internal sealed class PatroniAgents : IAsyncDisposable
         foreach (TestNode node in cluster.DataNodes)
         {
             Directory.CreateDirectory(node.Directory);
-            File.WriteAllText(FileOf(node), Configuration(node, isSynchronous));
+            File.WriteAllText(FileOf(node), isDebian ? DebianLayout.Write(cluster, node, etcdPort) : Configuration(node, isSynchronous));
         }
     }
 

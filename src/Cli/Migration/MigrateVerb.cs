@@ -3,8 +3,9 @@ using System.Net.Sockets;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.Cli.Migration;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.Cli.Setup;
+using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Raft.Node;
@@ -12,7 +13,7 @@ using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 using Command = System.CommandLine.Command;
 
-namespace Patroni.Raft.Cli.Verbs;
+namespace Patroni.Raft.Cli.Migration;
 
 /// <summary>
 /// <c>migrate</c>: the configuration of a node that comes from Patroni, and what becomes of its settings; and what is to be done when it has gone back.
@@ -20,7 +21,7 @@ namespace Patroni.Raft.Cli.Verbs;
 internal static class MigrateVerb
 {
     /// <summary>Where the unit file looks for configurations, and where it lets the agent write.</summary>
-    private const string Configurations = "/etc/patroni-raft", States = "/var/lib/patroni-raft";
+    private const string Configurations = AgentService.ConfigurationDirectory, States = "/var/lib/patroni-raft";
 
     private static readonly TimeSpan ConnectLimit = TimeSpan.FromSeconds(2);
 
@@ -51,15 +52,22 @@ internal static class MigrateVerb
             Description = "For a return to Patroni: print the dynamic configuration as this major version of Patroni reads it",
             HelpName = "VERSION",
         };
+        var retire = new Option<string?>("--retire-unit")
+        {
+            Description = "When the agent of FILE runs: keep PostgreSQL's own systemd unit from starting or stopping the server",
+            HelpName = "FILE",
+        };
         var command = new Command("migrate",
             "Convert a Patroni configuration, or clean up after a return to Patroni")
-            { check, dynamic, output, export, leave };
-        command.SetAction((parsed, stop) => (parsed.GetValue(check), parsed.GetValue(export), parsed.GetValue(leave)) switch
+            { check, dynamic, output, retire, export, leave };
+        command.SetAction((parsed, stop) => (parsed.GetValue(check), parsed.GetValue(export), parsed.GetValue(leave), parsed.GetValue(retire)) switch
         {
-            ({ } file, null, null) => CheckAsync(file, parsed.GetValue(dynamic), parsed.GetValue(output), () => client.Open(parsed, file), terminal, stop),
-            (null, { } major, null) => ExportAsync(major, () => client.Open(parsed), terminal, stop),
-            (null, null, { } file) => LeaveAsync(file, terminal, stop),
-            _ => throw new CliException("Use one of --check FILE, --export-for VERSION and --leave FILE.", 2),
+            ({ } file, null, null, null) =>
+                CheckAsync(file, parsed.GetValue(dynamic), parsed.GetValue(output), () => client.Open(parsed, file), terminal, stop),
+            (null, { } major, null, null) => ExportAsync(major, () => client.Open(parsed), terminal, stop),
+            (null, null, { } file, null) => LeaveAsync(file, terminal, stop),
+            (null, null, null, { } file) => RetireAsync(file, terminal, stop),
+            _ => throw new CliException("Use one of --check FILE, --retire-unit FILE, --export-for VERSION and --leave FILE.", 2),
         });
         root.Subcommands.Add(command);
     }
@@ -84,7 +92,7 @@ internal static class MigrateVerb
         SettingMap merged = old.Merge(environment);
         string scope = SettingReader.Text(merged["scope"]) ?? throw new CliException(
             $"The cluster name is missing. Set 'scope' in {file}, or set PATRONI_SCOPE.");
-        target ??= Path.Combine(Configurations, scope + ".yml");
+        target ??= Path.Combine(Configurations, Machine.InstanceOf(scope) + ".yml");
         if (Path.Exists(target)) throw new CliException(
             $"{target} already exists. Remove the file, or choose another path with --output.");
 
@@ -92,11 +100,13 @@ internal static class MigrateVerb
             await AskAsync(open, scope, SettingReader.Text(merged["name"]), dynamic, cancellation);
         string instance = Path.GetFileNameWithoutExtension(target);
         SettingMap section = StoreExchange.SectionOf(old, environment, others, $"{States}/{instance}/raft");
-        GenerateOptions.WriteNew(target, StoreExchange.Exchange(Directory.Exists(file) ? null : await File.ReadAllTextAsync(file, cancellation), old, section));
+        string text = StoreExchange.Exchange(Directory.Exists(file) ? null : await File.ReadAllTextAsync(file, cancellation), old, section);
+        ConfigurationRequest request = new() { Path = target, Environment = variables };
+        IReadOnlyList<string> changes = Conversion.Write(request, text, environment);
 
-        var (read, problems) = NodeVerbs.Judge(new() { Path = target, Environment = variables }, NodeVerbs.OfFile);
+        var (read, problems) = NodeVerbs.Judge(request, NodeVerbs.OfFile);
         // What the cluster began with one day says nothing about it now.
-        string[] notices = [.. read.Notices.Where(notice => dynamic is null || !notice.StartsWith("bootstrap.dcs: ", StringComparison.Ordinal))];
+        string[] notices = [.. read.Notices.Where(notice => dynamic is null || !LocalNotices.IsAboutFirstConfiguration(notice)), .. changes];
         var report = MigrationReport.OfFile(old, Read(target), problems, notices, isBefore4);
         if (dynamic is not null) report = report.And(MigrationReport.OfDynamic(dynamic, isBefore4));
 
@@ -105,16 +115,39 @@ internal static class MigrateVerb
             $"Wrote {target}: "
                 + $"a copy of {file} with {(stores.Length == 0 ? "a new 'raft' section" : $"'raft' in place of '{stores}'")}.");
         terminal.Output.Write(report.Render());
+        PatroniUnit? patroni = await PatroniUnit.FindAsync(file, cancellation);
+        string path = Path.GetFullPath(target);
+        terminal.Output.Write(TakeoverCommands.Render(patroni, AgentService.UnitOf(path), path));
+        if (patroni is { StopsPostgres: true })
+        {
+            terminal.Error.WriteLine($"Warning: Stopping {patroni.Name} would also stop PostgreSQL. "
+                + $"First set KillMode=process with 'systemctl edit {patroni.Name}'.");
+        }
         foreach (string note in VariableNotes.Of(old, variables)) terminal.Error.WriteLine($"Note: {note}");
-        foreach (string warning in read.Configuration is { } node ? SecurityWarnings.Lines(node) : [])
+        foreach (string warning in read.Configuration is { } node ? LastingWarnings.Of(node) : [])
             terminal.Error.WriteLine($"Warning: {warning}");
         if (silence is not null) terminal.Error.WriteLine($"Note: {silence}");
-        if (GenerateOptions.OwnerNote(target) is { } owner) terminal.Error.WriteLine($"Note: {owner}");
         if (report.Refused.Count == 0) return 0;
         terminal.Error.WriteLine(
             $"Error: {report.Refused.Count} {(report.Refused.Count == 1 ? "setting" : "settings")} must be corrected. "
                 + $"Then run: patroni-raft --validate-config {target} -i");
         return 1;
+    }
+
+    /// <summary>Needs a running agent, because Patroni's own unit would count as a unit of the server while it is active.</summary>
+    private static async Task<int> RetireAsync(string file, Terminal terminal, CancellationToken cancellation)
+    {
+        var user = new AgentUser();
+        ConfigurationResult read = user.Load(new() { Path = file, Environment = ConfigurationRequest.ProcessEnvironment() });
+        NodeConfiguration node = read.Configuration ?? throw new CliException(string.Join('\n', read.Problems));
+        if (node.Postgresql is not { } local) throw new CliException($"{node.Name} is a witness, which has no PostgreSQL.", 2);
+        if (!user.Run(() => RaftDirectory.IsInUse(node.Raft.DataDirectory)))
+            throw new CliException($"The agent of {node.Name} is not running. Stop Patroni, start the agent, and repeat the command.");
+        await new OldUnits(user, local.DataDirectory, local.ConfigDirectory, isMigrated: true).RetireAsync(terminal, cancellation);
+        if (user.IsRoot && ExistingServer.OfDebian(local.DataDirectory, local.ConfigDirectory) is { } server)
+            await server.DisableAsync(isAdopted: true, cancellation);
+        terminal.Output.WriteLine("PostgreSQL has no systemd unit of its own that can start or stop it.");
+        return 0;
     }
 
     /// <summary>Patroni manages PostgreSQL again. Only a node that has forgotten its group may come over once more.</summary>
