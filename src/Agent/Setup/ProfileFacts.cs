@@ -13,7 +13,7 @@ namespace Patroni.Raft.Agent.Setup;
 /// <param name="OwnSettings">The source of each parameter that the operator has set on this node, without its value.</param>
 /// <param name="ElectionTimeoutMs">The upper election timeout of Raft.</param>
 /// <param name="HasRaftPassword">Whether the node has the password that managed TLS needs.</param>
-/// <param name="UsesTls">Whether the node uses managed TLS for its own connections.</param>
+/// <param name="UsesTls">Whether the node uses managed TLS for its own connections, and serves no placeholder certificate.</param>
 /// <param name="RequiresTls">Whether the node rejects logins without TLS.</param>
 /// <param name="TlsChangesLogins">Whether PostgreSQL has no TLS, and other <c>pg_hba</c> rules would apply with TLS.</param>
 /// <param name="RequiresWatchdog">Whether the node leads only with a working kernel watchdog.</param>
@@ -47,6 +47,7 @@ public sealed record ProfileFacts(
         return facts with
         {
             OwnSettings = SourcesOf(node.Postgresql!.Document, settings, files),
+            UsesTls = facts.UsesTls && PlaceholderCertificate.Find(settings) is null,
             RequiresWatchdog = node.Watchdog.Mode == WatchdogMode.Required,
             TlsChangesLogins = node.Tls is null && HbaRules.Parse(files.HbaLines).DependOnTls
                 && (await TlsProbe.HandshakeAsync(settings, null, cancellation)).IsOffered != true,

@@ -86,8 +86,12 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
             if (difference.Obstacle is not null || GoalOf(difference) is not { } goal) return difference;
             try
             {
-                await new TlsRollout(client.Found, terminal).SurveyAsync(goal, cancellation);
-                return difference;
+                var silent = new Terminal(TextReader.Null, TextWriter.Null, TextWriter.Null, interactive: false);
+                var rollout = new TlsRollout(client.Found, silent);
+                await rollout.SurveyAsync(goal, cancellation);
+                string? kept = rollout.Placeholders.Where(static one => one.Value.Obstacle is not null)
+                    .Select(static one => $"{one.Key} must keep its placeholder certificate, because {one.Value.Obstacle}.").FirstOrDefault();
+                return difference with { Obstacle = kept };
             }
             catch (CliException refusal)
             {

@@ -161,8 +161,8 @@ internal sealed class ProfileComparison
                 + "Check those lines, and run 'patroni-raft tls enable'.";
         if (NodesWith(static node => !node.UsesTls) is not null)
         {
-            yield return new(Subject.Tls, "the cluster has no managed certificates",
-                "New connections can use TLS, and can verify the server. Open sessions continue, and each standby reconnects.")
+            yield return new(Subject.Tls, "the members lack managed certificates, which clients can verify",
+                "New connections can use TLS. A placeholder certificate is replaced. Open sessions continue, and each standby reconnects.")
             { Obstacle = obstacle };
         }
         if (NodesWith(static node => !node.RequiresTls) is not null)

@@ -66,8 +66,9 @@ public sealed class HardenTests
 
         // A busy test machine needs the longer lease for the restarts.
         await cluster.MustAsync("edit-config", "-c", first.File, "--force", "-s", "ttl=30");
-        await cluster.MustAsync("restart", "--rolling", "--pending", "--force", "-c", first.File);
-        await cluster.MustAsync("backup", "setup", "--repo", Path.Combine(cluster.Root, "repository"), "-c", first.File);
+        string[] backups = ["backup", "setup", "--repo", Path.Combine(cluster.Root, "repository"), "-c", first.File];
+        await cluster.RefusedAsync("rolling restart", backups);
+        await cluster.MustAsync([.. backups, "--force"]);
         Assert.Equal("24MB", await second.SqlAsync("SHOW shared_buffers"));
         Assert.DoesNotMatch("warning +(profile|tuning|api-tls|postgres-tls|backups|archive)",
             (await cluster.MustAsync("doctor", "-c", first.File)).Output);

@@ -88,7 +88,7 @@ def migrate(cluster):
         report = cluster.follow(conversion, host)
     # The report asks for the rights of the login for pg_rewind.
     cluster.root('sudo -u postgres psql -v ON_ERROR_STOP=1', answers=re.search('GRANT [^;]+;', report).group())
-    rule = re.search(r'host\s+postgres\s+replicator\s+\S+\s+[\w-]+', report).group()
+    rule = re.search(r'host postgres replicator NETWORK [\w-]+', report).group().replace('NETWORK', NETWORK)
     cluster.root(f"patronictl -c /etc/patroni/17-main.yml show-config | sed '/pg_hba:/a\\  - {rule}' | {edit_config} --replace -")
 
     cluster.follow(pause)
