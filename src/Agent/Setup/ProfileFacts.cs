@@ -15,22 +15,21 @@ namespace Patroni.Raft.Agent.Setup;
 /// <param name="HasRaftPassword">Whether the node has the password that managed TLS needs.</param>
 /// <param name="UsesTls">Whether the node uses managed TLS for its own connections, and serves no placeholder certificate.</param>
 /// <param name="RequiresTls">Whether the node rejects logins without TLS.</param>
-/// <param name="TlsChangesLogins">Whether PostgreSQL has no TLS, and other <c>pg_hba</c> rules would apply with TLS.</param>
+/// <param name="TlsObstacle">Why turning TLS on needs the operator, with the next step; or null.</param>
 /// <param name="RequiresWatchdog">Whether the node leads only with a working kernel watchdog.</param>
 /// <param name="HasSharedAddress">Whether the cluster has an endpoint, a virtual IP or a proxy.</param>
+/// <param name="HasPooler">Whether the cluster has a PgBouncer, whose clients PostgreSQL does not see.</param>
 public sealed record ProfileFacts(
     IReadOnlyDictionary<string, string> OwnSettings,
     long ElectionTimeoutMs,
     bool HasRaftPassword,
     bool UsesTls,
     bool RequiresTls,
-    bool TlsChangesLogins,
+    string? TlsObstacle,
     bool RequiresWatchdog,
-    bool HasSharedAddress)
+    bool HasSharedAddress,
+    bool HasPooler)
 {
-    /// <summary>The one key of <see cref="OwnSettings"/> that is a setting of the agent, and not of PostgreSQL.</summary>
-    public const string Rewind = "use_pg_rewind";
-
     /// <summary>Reads the node's files, so it can block. Null if the node has no readable data directory yet.</summary>
     public static async Task<ProfileFacts?> ReadAsync(ILocalNode local, ClusterState state, CancellationToken cancellation)
     {
@@ -39,9 +38,10 @@ public sealed record ProfileFacts(
             HasRaftPassword: node.Raft.Password is not null,
             UsesTls: node.Tls?.Mode >= TlsMode.Verified,
             RequiresTls: node.Tls?.Mode == TlsMode.Required,
-            TlsChangesLogins: false,
+            TlsObstacle: null,
             RequiresWatchdog: false,
-            HasSharedAddress: TlsSettings.EndpointOf(node) is not null || state.Proxies is [_, ..]);
+            HasSharedAddress: TlsSettings.EndpointOf(node) is not null || state.Proxies is [_, ..],
+            HasPooler: state.Proxies?.Any(static proxy => proxy.PoolerPort != 0) == true);
         if (local.Postgres is not { } settings) return facts;
         if (ServerFiles.Read(settings) is not { } files) return null;
         return facts with
@@ -49,15 +49,15 @@ public sealed record ProfileFacts(
             OwnSettings = SourcesOf(node.Postgresql!.Document, settings, files),
             UsesTls = facts.UsesTls && PlaceholderCertificate.Find(settings) is null,
             RequiresWatchdog = node.Watchdog.Mode == WatchdogMode.Required,
-            TlsChangesLogins = node.Tls is null && HbaRules.Parse(files.HbaLines).DependOnTls
-                && (await TlsProbe.HandshakeAsync(settings, null, cancellation)).IsOffered != true,
+            TlsObstacle = await FindTlsObstacleAsync(node, settings, files, cancellation),
         };
     }
 
     /// <summary>The parameters of all sections of a <c>postgresql</c> section that hold parameters.</summary>
     public static IEnumerable<(string Section, string Name, string Value)> ParametersIn(SettingMap postgresql) =>
         from section in postgresql.Entries
-        where section.Key == EffectivePostgres.BaseParameters || section.Key.StartsWith("parameters", StringComparison.Ordinal)
+        where section.Key is EffectivePostgres.BaseParameters or "recovery_conf"
+            || section.Key.StartsWith("parameters", StringComparison.Ordinal)
         from parameter in postgresql.Section(section.Key).Entries
         let value = SettingReader.Text(parameter.Value)
         where value is not null
@@ -65,6 +65,19 @@ public sealed record ProfileFacts(
 
     /// <summary>Whether a value is a choice. An empty list of synchronous standbys only says that there are none.</summary>
     public static bool IsChoice(string name, string value) => name != DefaultReplication.NamesParameter || value.Length > 0;
+
+    private static async Task<string?> FindTlsObstacleAsync(
+        NodeConfiguration node, PostgresSettings settings, ServerFiles files, CancellationToken cancellation)
+    {
+        if (ServerLayers.Resolve(settings, files).GetValueOrDefault("ssl") is { } ssl
+            && SettingReader.Boolean(new SettingScalar(ssl.Value, SettingScalarKind.Text)) == false)
+            return "ssl is set to off. Remove the parameter where 'patroni-raft show-config --effective' shows it, and reload.";
+        return node.Tls is null && HbaRules.Parse(files.HbaLines).DependOnTls
+            && (await TlsProbe.HandshakeAsync(settings, null, cancellation)).IsOffered != true
+            ? "pg_hba has hostssl or hostnossl lines, so TLS could change which clients may log in. "
+                + "Check those lines, and run 'patroni-raft tls enable'."
+            : null;
+    }
 
     private static Dictionary<string, string> SourcesOf(SettingMap postgresql, PostgresSettings settings, ServerFiles files)
     {
@@ -80,7 +93,6 @@ public sealed record ProfileFacts(
         foreach ((string section, string name, string value) in ParametersIn(postgresql)) Add(name, value, $"postgresql.{section}");
         foreach ((string name, string value) in files.User.AlterSystem) Add(name, value, "ALTER SYSTEM");
         foreach (string name in ParameterOverrides.OfCommandLine(settings.DataDir)) sources[name] = "the command line";
-        if (postgresql[Rewind] is SettingScalar) sources[Rewind] = "the node's file";
         return sources;
     }
 }

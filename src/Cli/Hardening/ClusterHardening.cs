@@ -19,6 +19,7 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
 {
     private static readonly TimeSpan StandbyLimit = TimeSpan.FromSeconds(60);
     private SignedClient client = options.OpenSigned(parsed);
+    private string? replacedVersion;
 
     /// <summary>Prints the differences. Returns the exit code.</summary>
     public async Task<int> CheckAsync(CancellationToken cancellation)
@@ -36,7 +37,7 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
     {
         ClusterReading cluster = await ClusterReading.TakeAsync(client, cancellation);
         Difference[] differences = await DifferencesAsync(cluster, cancellation);
-        if (differences.Length > 0) RequireReady(cluster);
+        if (differences.Length > 0 && cluster.WhyUnready() is { } refusal) throw new CliException(refusal);
         PrintPlan(cluster, differences);
         Difference[] possible = [.. differences.Where(static difference => difference.Obstacle is null)];
         Difference[] agreed = [.. possible.Where(difference => isForced || HasConsent(difference))];
@@ -45,14 +46,13 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
             $"{left.Title}: {left.Obstacle ?? "declined. To make the change later, repeat 'patroni-raft harden'."}")];
         foreach (Difference shown in agreed)
         {
-            cluster = await ClusterReading.TakeAsync(client, cancellation);
-            RequireReady(cluster);
+            cluster = await ReadWhenSettledAsync(cancellation);
             if (cluster.Comparison.Differences.FirstOrDefault(one => one.Subject == shown.Subject) is not { } present) continue;
             Confirmation.RequireSame([shown.Change], [present.Obstacle ?? present.Change]);
             if (shown.Subject == Subject.RequiredTls && !rejectsPlain && PrintPlainClients(cluster))
             {
                 remaining.Add($"{shown.Title}: repeat 'patroni-raft harden' when all clients have reconnected with TLS. "
-                    + "To reject the clients without TLS, add --reject-plain.");
+                    + "To reject any client without TLS, add --reject-plain.");
                 continue;
             }
             await ApplyAsync(present, cluster, cancellation);
@@ -67,9 +67,17 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
 
     public void Dispose() => client.Dispose();
 
-    private static void RequireReady(ClusterReading cluster)
+    /// <summary>The standbys reconnect after the TLS step, and the answering node may learn of the last change a moment late.</summary>
+    private async Task<ClusterReading> ReadWhenSettledAsync(CancellationToken cancellation)
     {
-        if (cluster.WhyUnready() is { } refusal) throw new CliException(refusal);
+        for (var patience = new Patience(StandbyLimit, terminal); ;)
+        {
+            ClusterReading cluster = await ClusterReading.TakeAsync(client, cancellation);
+            string? reason = cluster.WhyUnready()
+                ?? (replacedVersion is not null && cluster.Version == replacedVersion ? "the last change has not reached every node" : null);
+            if (reason is null) return cluster;
+            await patience.PauseAsync(reason, "The command can be repeated.", cancellation);
+        }
     }
 
     private static TlsMode? GoalOf(Difference difference) => difference.Subject switch
@@ -112,9 +120,18 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
     }
 
     /// <summary>Returns whether any server has clients without TLS, or cannot list its clients.</summary>
-    private bool PrintPlainClients(ClusterReading cluster) => cluster.Nodes
-        .Where(node => cluster.View.All.Any(member => member.Name == node.Name))
-        .Count(node => PlainClientReport.Print(node.Name, node.PlainClients, terminal) || node.PlainClients is null) > 0;
+    private bool PrintPlainClients(ClusterReading cluster)
+    {
+        bool isPossible = cluster.Nodes.Any(static node => node.Profile!.HasPooler);
+        if (isPossible)
+        {
+            terminal.Error.WriteLine("Warning: The clients of PgBouncer are not listed, and would need TLS too. "
+                + "Check their settings, and then add --reject-plain.");
+        }
+        foreach (InspectionResponse node in cluster.Nodes.IntersectBy(cluster.View.All.Select(ClusterView.Name), static node => node.Name))
+            isPossible |= PlainClientReport.Print(node.Name, node.PlainClients, terminal) || node.PlainClients is null;
+        return isPossible;
+    }
 
     private async Task ApplyAsync(Difference difference, ClusterReading cluster, CancellationToken cancellation)
     {
@@ -135,6 +152,7 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
             ClusterView.Api(cluster.View.Leader!), HttpMethod.Patch, "/config", difference.Patch, cancellation, cluster.Version);
         if (answer.Status == 412) throw new CliException("The dynamic configuration has changed meanwhile. Repeat the command.");
         if (!answer.IsSuccess) throw answer.Unexpected();
+        replacedVersion = cluster.Version;
         if (difference.Subject == Subject.Replication && !cluster.Settings.IsStandbyCluster) await AwaitProtectionAsync(cancellation);
     }
 

@@ -31,6 +31,8 @@ internal sealed record ClusterReading(
         InspectionResponse[] reports = await Task.WhenAll(GroupSurvey.MembersIn(state).Select(async node =>
         {
             Inspected seen = await inspector.InspectAsync(node.Api!, new(PlainClients: true, Profile: true), cancellation);
+            // The feature level does not wait for a witness.
+            if (seen.Status == 400) throw new CliException($"{node.Name} runs a version without the profile. Upgrade its agent first.");
             return seen.Report is { Profile: not null } report ? report : throw new CliException(
                 $"The settings of {node.Name} cannot be read. "
                 + (seen.Report is null ? seen.Failure : "Its data directory is incomplete, or its disk hangs.")
@@ -44,8 +46,7 @@ internal sealed record ClusterReading(
         View.Leader is null ? "The cluster has no leader. Run 'patroni-raft explain'."
         : View.IsPaused ? "The cluster is paused. Run 'patroni-raft resume' first."
         : View.Document.Raft?.Operation is not null ? "An operation is in progress. Run 'patroni-raft operation wait' first."
-        : View.All.FirstOrDefault(static member => member.State != (ClusterView.IsLeader(member) ? "running" : "streaming")
-            && member.Role != "standby_leader") is { } behind
+        : View.All.FirstOrDefault(static member => !Serves(member)) is { } behind
             ? $"{behind.Name} has the state '{behind.State}'. Repeat the command when 'patroni-raft list' shows every standby streaming."
         : null;
 
@@ -63,4 +64,12 @@ internal sealed record ClusterReading(
         if (!Nodes.Any(static node => node.Profile!.HasSharedAddress))
             yield return "Give the clients an address that follows the primary: patroni-raft dsn --driver libpq, or see docs/connecting.md";
     }
+
+    private static bool Serves(ClusterMember member) => member.State switch
+    {
+        "streaming" => true,
+        "running" => ClusterView.IsLeader(member),
+        "in archive recovery" => ClusterView.IsLeader(member) || SettingReader.Boolean(member.Tags?["nostream"]) == true,
+        _ => false,
+    };
 }

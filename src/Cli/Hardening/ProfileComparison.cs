@@ -57,10 +57,15 @@ internal sealed class ProfileComparison
         { Patch = Map(("postgresql", Map(("parameters", lacking)))) };
     }
 
-    private Difference? OfStandbyQueries() => KeepIfAnyIsSet(Profile.StandbyQueries) ? null
-        : new(Subject.StandbyQueries, "updates on the primary cancel long queries on a standby",
-            "Long queries on a standby finish, and delay vacuum on the primary while they run.")
-        { Patch = Profile.StandbyQueries };
+    private Difference? OfStandbyQueries()
+    {
+        if (KeepIfAnyIsSet(Profile.StandbyQueries)) return null;
+        return SourcesOf("recovery_min_apply_delay").Any()
+            ? Keep("hot_standby_feedback: the feedback of a delayed replica would hold back vacuum by the whole delay")
+            : new(Subject.StandbyQueries, "updates on the primary cancel long queries on a standby",
+                "Long queries on a standby finish, and delay vacuum on the primary while they run.")
+            { Patch = Profile.StandbyQueries };
+    }
 
     /// <summary>
     /// The profile's command would hide an archive_command in a lower layer, and archive_mode alone would start a command
@@ -77,10 +82,10 @@ internal sealed class ProfileComparison
 
     private Difference? OfRewind()
     {
-        const string Key = ProfileFacts.Rewind;
+        const string Key = "use_pg_rewind";
         if (settings.Postgresql.UsePgRewind == false) return Keep($"{Key}: turned off in {Dynamic}");
-        return settings.Postgresql.UsePgRewind == true || SourcesOf(Key).Any() ? null
-            : new(Subject.Rewind, $"{Key} is off, so a former primary cannot rejoin by itself after a failover", "Nothing.")
+        return settings.Postgresql.UsePgRewind == true ? null
+            : new(Subject.Rewind, $"{Dynamic} lacks {Key}, with which a former primary rejoins after a failover", "Nothing.")
             { Patch = Map(("postgresql", Map((Key, Flag(true))))) };
     }
 
@@ -156,13 +161,14 @@ internal sealed class ProfileComparison
             Keep("TLS: a cluster without raft.password uses its own certificates, as in docs/tls.md");
             yield break;
         }
-        string? obstacle = NodesWith(static node => node.TlsChangesLogins) is not { } names ? null
-            : $"pg_hba of {names} has hostssl or hostnossl lines, so TLS could change which clients may log in. "
-                + "Check those lines, and run 'patroni-raft tls enable'.";
+        string? obstacle = nodes.Values.Select(static node => node.TlsObstacle).OfType<string>().FirstOrDefault() is { } cause
+            ? $"On {NodesWith(node => node.TlsObstacle == cause)}, {cause}"
+            : null;
         if (NodesWith(static node => !node.UsesTls) is not null)
         {
             yield return new(Subject.Tls, "the members lack managed certificates, which clients can verify",
-                "New connections can use TLS. A placeholder certificate is replaced. Open sessions continue, and each standby reconnects.")
+                "New connections can use TLS, and can verify the server. Open sessions continue, and each standby reconnects.",
+                "Debian's placeholder certificate is replaced. A client that verifies the placeholder needs the new CA.")
             { Obstacle = obstacle };
         }
         if (NodesWith(static node => !node.RequiresTls) is not null)

@@ -33,7 +33,10 @@ public sealed class HardenTests
         string[] harden = ["harden", "-c", second.File];
         string before = (await first.GetAsync("/config")).Body;
 
+        await second.SqlAsync("ALTER SYSTEM SET ssl = off");
         Printed check = await cluster.TryAsync([.. harden, "--check"]);
+        await second.SqlAsync("ALTER SYSTEM RESET ssl");
+        Assert.Contains("Blocked: On n2, ssl is set to off", check.Output, StringComparison.Ordinal);
         Assert.Equal(1, check.ExitCode);
         Assert.Contains("tcp_keepalives_idle: set in ALTER SYSTEM on n2", check.Output, StringComparison.Ordinal);
         Assert.Equal(1, (await AnswerAsync(harden, "y\n")).ExitCode);

@@ -13,7 +13,7 @@ public sealed class ProfileComparisonTests
     private const string OfPatroni = """{"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "synchronous_mode_strict": false}""";
 
     private static readonly ProfileFacts Plain = new(new Dictionary<string, string>(), ElectionTimeoutMs: 1000, HasRaftPassword: true,
-        UsesTls: false, RequiresTls: false, TlsChangesLogins: false, RequiresWatchdog: false, HasSharedAddress: false);
+        UsesTls: false, RequiresTls: false, TlsObstacle: null, RequiresWatchdog: false, HasSharedAddress: false, HasPooler: false);
 
     private static readonly ProfileFacts Secure = Plain with { UsesTls = true, RequiresTls = true };
 
@@ -90,13 +90,17 @@ public sealed class ProfileComparisonTests
     [Fact]
     public void Changes_that_could_harm_clients_are_blocked()
     {
-        ProfileComparison comparison = Compare("{}", Plain with { TlsChangesLogins = true }, Own("synchronous_standby_names"));
+        ProfileComparison comparison = Compare("{}", Plain with { TlsObstacle = "ssl is set to off." }, Own("synchronous_standby_names"));
         ProfileComparison empty = Compare("""{"postgresql": {"parameters": {"synchronous_standby_names": ""}}}""", Plain);
 
         Assert.Equal([Subject.Tls, Subject.Replication, Subject.RequiredTls],
             comparison.Differences.Where(static one => one.Obstacle is not null).Select(static one => one.Subject));
         Assert.Null(Find(empty, Subject.Replication).Obstacle);
     }
+
+    [Fact]
+    public void Delayed_replica_sends_no_feedback() => Assert.DoesNotContain(
+        Compare("{}", Plain, Own("recovery_min_apply_delay")).Differences, static one => one.Subject == Subject.StandbyQueries);
 
     [Fact]
     public void Interrupted_TLS_step_is_still_a_difference() =>
