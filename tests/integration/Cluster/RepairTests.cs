@@ -144,14 +144,16 @@ public sealed class RepairTests
         TestNode other = cluster.DataNodes.Single(node => node != primary && node != replica);
         await Wait.UntilAsync("the other replica to have it",
             async () => await other.TrySqlAsync($"SELECT pg_last_wal_replay_lsn() >= '{end}'::pg_lsn") is true);
+        // Since version 17 a primary sends from memory what it still has there: two whole segments are more than it keeps.
+        for (int segments = 0; segments < 2; segments++) await primary.SqlAsync("SELECT pg_switch_wal()::text FROM (SELECT txid_current()) AS written");
+        // The primary's agent reads a sample of the new WAL, and could find the damage first. A new agent begins after it.
+        Assert.Equal(0, (await cluster.CommandAsync("restart-agent", primary.Name, "--force")).ExitCode);
         await using (FileStream file = new(Path.Combine(primary.DataDirectory, "pg_wal", segment), FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite))
         {
             // Some way into what the replica lacks, so that it begins well and then stops. Pages of an index have zeros there already.
             file.Seek(offset + 40_000, SeekOrigin.Begin);
             await file.WriteAsync(Enumerable.Repeat((byte)0x55, 256).ToArray());
         }
-        // Since version 17 a primary sends from memory what it still has there: two whole segments are more than it keeps.
-        for (int segments = 0; segments < 2; segments++) await primary.SqlAsync("SELECT pg_switch_wal()::text FROM (SELECT txid_current()) AS written");
         ulong life = Life(replica);
         replica.Start();
         await Wait.UntilAsync("the replica to be cloned anew", () => Life(replica) is var now && now != 0 && now != life, 240);
