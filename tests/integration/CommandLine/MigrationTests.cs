@@ -116,6 +116,8 @@ public sealed class MigrationTests(ITestOutputHelper output)
             {
                 foreach (TestNode node in cluster.Nodes) patroni.Start(node);
                 await patroni.WholeAsync();
+                // pg_createcluster moves the file of initdb out of the data directory.
+                foreach (TestNode node in cluster.Nodes) File.Delete($"{node.DataDirectory}/postgresql.conf");
                 await using Writer writer = await Writer.StartAsync(cluster);
                 await WalkAsync(cluster, product, page, ..page.IndexOf(Back, StringComparison.Ordinal));
                 TestNode primary = await cluster.PrimaryAsync();
