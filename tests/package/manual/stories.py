@@ -13,7 +13,8 @@ import markdown
 from cluster import HOSTS, Cluster, Writer, output_of, until
 
 NETWORK = '10.34.0.0/24'
-APPLICATION = """sudo -u postgres psql -c "CREATE USER app PASSWORD 'choose-a-password'" -c 'CREATE DATABASE app OWNER app'"""
+APPLICATION = ("""sudo -u postgres psql -c "CREATE USER app PASSWORD 'choose-a-password'" """
+               "-c 'CREATE DATABASE app OWNER app'")
 
 # Debian's server has no data checksums, and the free space belongs to the machine that runs the test.
 UNAVOIDABLE = re.compile('data checksums are off|% free space')
@@ -60,13 +61,14 @@ def token_in(output):
 
 
 def start_patroni(cluster):
-    cluster.root('printf "ETCD_%s_CLIENT_URLS=http://10.34.0.1:2379\\n" LISTEN ADVERTISE >/etc/default/etcd; systemctl start etcd')
+    cluster.root('printf "ETCD_%s_CLIENT_URLS=http://10.34.0.1:2379\\n" LISTEN ADVERTISE >/etc/default/etcd')
+    cluster.root('systemctl start etcd')
     for host in HOSTS:
         cluster.root(f"""
             pg_dropcluster --stop 17 main
             echo 'etcd3: {{host: "10.34.0.1:2379"}}' >/etc/patroni/dcs.yml
-            sed -i -e 's/rep-pass/of-this-cluster-only/' -e '/replication.*@NETWORK@/a\\      - host app app @NETWORK@ md5' \\
-                /etc/patroni/config.yml.in
+            sed -i 's/rep-pass/of-this-cluster-only/' /etc/patroni/config.yml.in
+            sed -i '/replication.*@NETWORK@/a\\      - host app app @NETWORK@ md5' /etc/patroni/config.yml.in
             pg_createconfig_patroni --hostip=10.34.0.{host[-1]} --network={NETWORK} 17 main
             systemctl enable --now patroni@17-main""", host)
         until(lambda host=host: cluster.root(f'curl -sf http://10.34.0.{host[-1]}:8008/health', host))
@@ -78,18 +80,19 @@ def migrate(cluster):
     page = markdown.sections('migration.md')
     password, conversion = page['Convert the configuration']
     pause, stop_patroni, start_agent, members, retire = page['Replace the agents']
-    edit_config = 'patronictl -c /etc/patroni/17-main.yml edit-config --force'
+    patronictl = 'patronictl -c /etc/patroni/17-main.yml'
 
     cluster.follow(password)
     for host in HOSTS[1:]:
         cluster.root('umask 077; cat >~/raft.password', host, answers=cluster.root('cat ~/raft.password'))
-    cluster.root(f'{edit_config} -s synchronous_mode=false')
+    cluster.root(f'{patronictl} edit-config --force -s synchronous_mode=false')
     for host in HOSTS:
         report = cluster.follow(conversion, host)
     # The report asks for the rights of the login for pg_rewind.
     cluster.root('sudo -u postgres psql -v ON_ERROR_STOP=1', answers=re.search('GRANT [^;]+;', report).group())
     rule = re.search(r'host postgres replicator NETWORK [\w-]+', report).group().replace('NETWORK', NETWORK)
-    cluster.root(f"patronictl -c /etc/patroni/17-main.yml show-config | sed '/pg_hba:/a\\  - {rule}' | {edit_config} --replace -")
+    edited = cluster.root(f'{patronictl} show-config').replace('pg_hba:\n', f'pg_hba:\n  - {rule}\n')
+    cluster.root(f'{patronictl} edit-config --force --replace -', answers=edited)
 
     cluster.follow(pause)
     for block in (stop_patroni, start_agent):
