@@ -15,20 +15,20 @@ namespace Patroni.Raft.Agent.Setup;
 /// <param name="HasRaftPassword">Whether the node has the password that managed TLS needs.</param>
 /// <param name="UsesTls">Whether the node uses managed TLS for its own connections, and serves no placeholder certificate.</param>
 /// <param name="RequiresTls">Whether the node rejects logins without TLS.</param>
-/// <param name="TlsObstacle">Why turning TLS on needs the operator, with the next step; or null.</param>
 /// <param name="RequiresWatchdog">Whether the node leads only with a working kernel watchdog.</param>
 /// <param name="HasSharedAddress">Whether the cluster has an endpoint, a virtual IP or a proxy.</param>
 /// <param name="HasPooler">Whether the cluster has a PgBouncer, whose clients PostgreSQL does not see.</param>
+/// <param name="TlsObstacle">Why turning TLS on needs the operator, with the next step; or null.</param>
 public sealed record ProfileFacts(
     IReadOnlyDictionary<string, string> OwnSettings,
     long ElectionTimeoutMs,
     bool HasRaftPassword,
     bool UsesTls,
     bool RequiresTls,
-    string? TlsObstacle,
     bool RequiresWatchdog,
     bool HasSharedAddress,
-    bool HasPooler)
+    bool HasPooler,
+    string? TlsObstacle = null)
 {
     /// <summary>Reads the node's files, so it can block. Null if the node has no readable data directory yet.</summary>
     public static async Task<ProfileFacts?> ReadAsync(ILocalNode local, ClusterState state, CancellationToken cancellation)
@@ -38,7 +38,6 @@ public sealed record ProfileFacts(
             HasRaftPassword: node.Raft.Password is not null,
             UsesTls: node.Tls?.Mode >= TlsMode.Verified,
             RequiresTls: node.Tls?.Mode == TlsMode.Required,
-            TlsObstacle: null,
             RequiresWatchdog: false,
             HasSharedAddress: TlsSettings.EndpointOf(node) is not null || state.Proxies is [_, ..],
             HasPooler: state.Proxies?.Any(static proxy => proxy.PoolerPort != 0) == true);

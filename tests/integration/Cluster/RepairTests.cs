@@ -147,7 +147,7 @@ public sealed class RepairTests
         // Since version 17 a primary sends from memory what it still has there: two whole segments are more than it keeps.
         for (int segments = 0; segments < 2; segments++) await primary.SqlAsync("SELECT pg_switch_wal()::text FROM (SELECT txid_current()) AS written");
         // The primary's agent reads a sample of the new WAL, and could find the damage first. A new agent begins after it.
-        Assert.Equal(0, (await cluster.CommandAsync("restart-agent", primary.Name, "--force")).ExitCode);
+        Assert.Equal(0, (await cluster.CommandAsync("restart-agent", primary.Name)).ExitCode);
         await using (FileStream file = new(Path.Combine(primary.DataDirectory, "pg_wal", segment), FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite))
         {
             // Some way into what the replica lacks, so that it begins well and then stops. Pages of an index have zeros there already.
