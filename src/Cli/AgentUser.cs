@@ -63,7 +63,12 @@ internal sealed class AgentUser
         return result;
     }
 
-    public void Become() => account?.Become();
+    /// <summary>Takes the agent's rights and variables for good. libpq, for example, looks for certificates below HOME.</summary>
+    public void Become()
+    {
+        account?.Become();
+        foreach ((string name, string value) in Variables) Environment.SetEnvironmentVariable(name, value);
+    }
 
     public void Own(string path) => account?.Own(path);
 
