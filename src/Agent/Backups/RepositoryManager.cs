@@ -139,7 +139,11 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         {
             string?[] values = [await ArchiveAudit.ShowAsync(settings, name, cancellation), settings.RecoveryConf.GetValueOrDefault(name)];
             if (values.All(BackupRepository.IsPlaceholder) && !settings.AsPrimary.Parameters.ContainsKey(name)) continue;
-            throw new IOException($"{name} is already set. To keep that archive, set backup.command (see docs/backup.md). Otherwise remove {name} first");
+            string removal = $"remove {name} where 'patroni-raft show-config --effective' shows it";
+            // An adopted server has the command in two files on every member, and the dynamic configuration hides them all.
+            if (name == "archive_command") removal = $"run 'patroni-raft edit-config -p {name}=/bin/true', or {removal}";
+            throw new IOException($"{name} is already set. To keep that archive, set backup.command (see docs/backup.md). "
+                + $"Otherwise {removal}");
         }
         if (ParameterOverrides.OfAlterSystem(settings.DataDir).FirstOrDefault(static name => name is "archive_command" or "archive_mode") is { } fixedName)
             throw new IOException($"ALTER SYSTEM has set {fixedName}; run ALTER SYSTEM RESET {fixedName} on this node");

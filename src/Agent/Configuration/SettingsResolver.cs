@@ -50,6 +50,13 @@ public static class SettingsResolver
         (NodeConfiguration node, DynamicConfiguration dynamic, ClusterFacts facts) = inputs;
         if (dynamic.Backup.Repository is not { } name) return settings;
         var repository = new BackupRepository(name, node.Raft.DataDirectory, node.Scope);
+        // The dynamic configuration overrides base_parameters, so an adopted command that was given up does not return.
+        const string Archiver = "archive_command";
+        if (!dynamic.Postgresql.Parameters.ContainsKey(Archiver) && settings.Parameters.GetValueOrDefault(Archiver)
+            == SettingReader.Text(node.Postgresql!.Document.Section(EffectivePostgres.BaseParameters)[Archiver]))
+        {
+            settings = settings with { Parameters = settings.Parameters.Remove(Archiver) };
+        }
         settings = repository.AddTo(settings);
         const string Methods = "create_replica_methods";
         if (!facts.ClonesFromBackup || (node.Postgresql!.Document[Methods] ?? dynamic.Postgresql.Document[Methods]) is not null)
