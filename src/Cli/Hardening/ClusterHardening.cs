@@ -27,6 +27,7 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
         ClusterReading cluster = await ClusterReading.TakeAsync(client, cancellation);
         Difference[] differences = await DifferencesAsync(cluster, cancellation);
         PrintPlan(cluster, differences);
+        if (differences.Any(RequiresTls)) await PrintPlainClientsAsync(cluster, cancellation);
         PrintRemaining([.. cluster.RemainingWork(needsRestart: false)]);
         return differences.Length == 0 ? 0 : 1;
     }
@@ -40,6 +41,7 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
         if (differences.Length > 0 && cluster.WhyUnready() is { } refusal) throw new CliException(refusal);
         PrintPlan(cluster, differences);
         Difference[] possible = [.. differences.Where(static difference => difference.Obstacle is null)];
+        if (!isForced && possible.Any(RequiresTls)) await PrintPlainClientsAsync(cluster, cancellation);
         Difference[] agreed = [.. possible.Where(difference => isForced || HasConsent(difference))];
 
         List<string> remaining = [.. differences.Except(agreed).Select(static left =>
@@ -49,7 +51,7 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
             cluster = await ReadWhenSettledAsync(cancellation);
             if (cluster.Comparison.Differences.FirstOrDefault(one => one.Subject == shown.Subject) is not { } present) continue;
             Confirmation.RequireSame([shown.Change], [present.Obstacle ?? present.Change]);
-            if (shown.Subject == Subject.RequiredTls && !rejectsPlain && PrintPlainClients(cluster))
+            if (RequiresTls(shown) && !rejectsPlain && await PrintPlainClientsAsync(cluster, cancellation))
             {
                 remaining.Add($"{shown.Title}: repeat 'patroni-raft harden' when all clients have reconnected with TLS. "
                     + "To reject any client without TLS, add --reject-plain.");
@@ -79,6 +81,8 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
             await patience.PauseAsync(reason, "The command can be repeated.", cancellation);
         }
     }
+
+    private static bool RequiresTls(Difference difference) => difference.Subject == Subject.RequiredTls;
 
     private static TlsMode? GoalOf(Difference difference) => difference.Subject switch
     {
@@ -120,17 +124,15 @@ internal sealed class ClusterHardening(ClientOptionSet options, ParseResult pars
     }
 
     /// <summary>Returns whether any server has clients without TLS, or cannot list its clients.</summary>
-    private bool PrintPlainClients(ClusterReading cluster)
+    private async Task<bool> PrintPlainClientsAsync(ClusterReading cluster, CancellationToken cancellation)
     {
-        bool isPossible = cluster.Nodes.Any(static node => node.Profile!.HasPooler);
-        if (isPossible)
+        bool hasPooler = cluster.Nodes.Any(static node => node.Profile!.HasPooler);
+        if (hasPooler)
         {
             terminal.Error.WriteLine("Warning: The clients of PgBouncer are not listed, and would need TLS too. "
                 + "Check their settings, and then add --reject-plain.");
         }
-        foreach (InspectionResponse node in cluster.Nodes.IntersectBy(cluster.View.All.Select(ClusterView.Name), static node => node.Name))
-            isPossible |= PlainClientReport.Print(node.Name, node.PlainClients, terminal) || node.PlainClients is null;
-        return isPossible;
+        return await PlainClientReport.PrintAsync(client, terminal, cancellation) || hasPooler;
     }
 
     private async Task ApplyAsync(Difference difference, ClusterReading cluster, CancellationToken cancellation)

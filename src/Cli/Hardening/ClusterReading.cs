@@ -30,7 +30,7 @@ internal sealed record ClusterReading(
         var inspector = new Inspector(client.Api);
         InspectionResponse[] reports = await Task.WhenAll(GroupSurvey.MembersIn(state).Select(async node =>
         {
-            Inspected seen = await inspector.InspectAsync(node.Api!, new(PlainClients: true, Profile: true), cancellation);
+            Inspected seen = await inspector.InspectAsync(node.Api!, new(Profile: true), cancellation);
             // The feature level does not wait for a witness.
             if (seen.Status == 400) throw new CliException($"{node.Name} runs a version without the profile. Upgrade its agent first.");
             return seen.Report is { Profile: not null } report ? report : throw new CliException(
@@ -53,16 +53,17 @@ internal sealed record ClusterReading(
     /// <summary>The work that the profile needs, and that only the operator can decide on.</summary>
     public IEnumerable<string> RemainingWork(bool needsRestart)
     {
+        // The restart moves the primary, so the address comes first.
+        if (!Nodes.Any(static node => node.Profile!.HasSharedAddress))
+            yield return "Give the clients an address that follows the primary: patroni-raft dsn --driver libpq, or see docs/connecting.md";
         if (needsRestart || View.All.Any(static member => member.PendingRestart == true))
-            yield return "Restart the members, which disconnects the clients once: patroni-raft restart --rolling --pending";
+            yield return "Restart the members, which moves the primary to another member: patroni-raft restart --rolling --pending";
         if (Settings is { IsStandbyCluster: false, Backup: { IsOn: false, IsDisabled: false } })
         {
             yield return Comparison.HasOwnArchiver
                 ? "Let the cluster run and watch your own backup tool: see backup.command in docs/backup.md"
                 : "Set up backups: patroni-raft backup setup --repo DIRECTORY";
         }
-        if (!Nodes.Any(static node => node.Profile!.HasSharedAddress))
-            yield return "Give the clients an address that follows the primary: patroni-raft dsn --driver libpq, or see docs/connecting.md";
     }
 
     private static bool Serves(ClusterMember member) => member.State switch

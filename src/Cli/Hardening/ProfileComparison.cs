@@ -44,16 +44,17 @@ internal sealed class ProfileComparison
         if (!settings.AutoTune && IsWritten(TuningKey)) return Keep($"{TuningKey}: turned off in {Dynamic}");
         foreach (string name in MachineTuning.Names) KeepIfSet(name);
         return settings.AutoTune ? null : new(Subject.Tuning, "the memory, WAL and worker parameters do not follow the machines",
-            "Queries get more memory, and their plans can change. The log gets more detail, and another line prefix.",
-            "After the next restart, shared_buffers takes a quarter of each machine's memory.")
+            "Unless you have set them, work_mem and the parallel workers follow the machine, so plans can change.",
+            "The log gets more detail. The next restart loads pg_stat_statements, and gives shared_buffers a quarter",
+            "of the memory, again unless you have set these parameters.")
         { Patch = Profile.Tuning };
     }
 
     private Difference? OfKeepalives()
     {
         SettingMap lacking = new([.. Profile.Keepalives.Section(Parameters).Entries.Where(entry => !KeepIfSet(entry))]);
-        return lacking.Entries.IsEmpty ? null : new(Subject.Keepalives, "the session of a lost client can keep its locks for two hours",
-            "A session ends when the client's host has not answered for about two minutes. Idle clients stay connected.")
+        return lacking.Entries.IsEmpty ? null : new(Subject.Keepalives, "the session of a lost client can keep its locks for up to two hours",
+            "A session ends when the client's host has not answered for minutes. Idle clients stay connected.")
         { Patch = Map(("postgresql", Map(("parameters", lacking)))) };
     }
 
@@ -174,7 +175,8 @@ internal sealed class ProfileComparison
         if (NodesWith(static node => !node.RequiresTls) is not null)
         {
             yield return new(Subject.RequiredTls, "clients can send passwords and data without TLS",
-                "New logins and REST API changes without TLS are rejected. Open sessions and health checks continue.")
+                "New logins and REST API changes without TLS are rejected. Open sessions and health checks continue.",
+                "Clients that connect only at other times are not found. 'patroni-raft tls enable --allow-plain' undoes this.")
             { Obstacle = obstacle };
         }
     }

@@ -20,17 +20,17 @@ internal static class PlainClientReport
         return true;
     }
 
-    /// <summary>Prints the clients of every running member. Returns whether there are any.</summary>
+    /// <summary>Prints the clients of every running member. Returns whether there are any, or some are unknown.</summary>
     public static async Task<bool> PrintAsync(SignedClient cluster, Terminal terminal, CancellationToken cancellation)
     {
         var inspector = new Inspector(cluster.Api);
         JoinTarget target = await JoinTarget.ReadAsync(inspector, [.. cluster.Api.Nodes], terminal, cancellation);
-        bool isFound = false;
-        foreach (NodeAddresses member in target.Members.Where(static member => member.PostgresAddress is not null))
-        {
-            Inspected seen = await inspector.InspectAsync(MemberChecks.Api(member), new(PlainClients: true), cancellation);
-            isFound |= Print(member.Name, seen.Report?.PlainClients, terminal);
-        }
-        return isFound;
+        NodeAddresses[] running = [.. target.Members.Where(static member => member.PostgresAddress is not null)];
+        Inspected[] answers = await Task.WhenAll(
+            running.Select(member => inspector.InspectAsync(MemberChecks.Api(member), new(PlainClients: true), cancellation)));
+        bool isPossible = false;
+        foreach ((NodeAddresses member, Inspected seen) in running.Zip(answers))
+            isPossible |= Print(member.Name, seen.Report?.PlainClients, terminal) || seen.Report?.PlainClients is null;
+        return isPossible;
     }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Status;
@@ -17,10 +18,13 @@ public static class PlainClients
         FROM pg_catalog.pg_stat_activity JOIN pg_catalog.pg_stat_ssl USING (pid) LEFT JOIN pg_catalog.pg_stat_gssapi USING (pid)
         WHERE client_addr IS NOT NULL AND usename IS NOT NULL AND NOT ssl AND encrypted IS NOT TRUE AND application_name <> 'Patroni.Raft'
             AND NOT (backend_type = 'walsender' AND application_name = ANY (pg_catalog.string_to_array($1, E'\n')))
-        GROUP BY 1 ORDER BY 1
+        GROUP BY 1
         """;
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
+
+    /// <summary>An application that connects for each request is visible only for milliseconds, so one look would miss it.</summary>
+    private static readonly TimeSpan Watch = TimeSpan.FromSeconds(2), Interval = TimeSpan.FromMilliseconds(1);
 
     /// <summary>Asks a member's own server. Returns null if it cannot be queried.</summary>
     public static Task<IReadOnlyList<string>?> ReadAsync(PostgresSettings settings, IEnumerable<NodeName> members, CancellationToken cancellation) =>
@@ -39,10 +43,13 @@ public static class PlainClients
             await using NpgsqlCommand command = new(Sql, connection);
             // A member's application name contains no line break.
             command.Parameters.Add(new NpgsqlParameter<string> { TypedValue = string.Join('\n', standbys) });
-            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
-            List<string> clients = [];
-            while (await reader.ReadAsync(cancellation)) clients.Add(reader.GetString(0));
-            return clients;
+            SortedSet<string> clients = new(StringComparer.Ordinal);
+            for (long started = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(started) < Watch; await Task.Delay(Interval, cancellation))
+            {
+                await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
+                while (await reader.ReadAsync(cancellation)) clients.Add(reader.GetString(0));
+            }
+            return [.. clients];
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error))
         {

@@ -101,6 +101,12 @@ public sealed class HardenTests
         await node.SqlAsync("CREATE TABLE t ()");
         string? segment = await node.SqlAsync("SELECT pg_walfile_name(pg_switch_wal())");
         await Wait.UntilAsync("the operator's command to archive", () => File.Exists(Path.Combine(archive, segment!)));
+
+        string[] backups = ["backup", "setup", "--repo", Path.Combine(cluster.Root, "repository"), "-c", node.File];
+        await cluster.RefusedAsync("edit-config -p archive_command=/bin/true", backups);
+        await cluster.MustAsync("edit-config", "-p", "archive_command=/bin/true", "--force", "-c", node.File);
+        await Wait.UntilAsync("the end of the archive", async () => await node.SqlAsync("SHOW archive_command") == "/bin/true");
+        await cluster.MustAsync(backups);
     });
 
     private static async Task<JsonArray> MembersAsync(SetupNode node) => (await node.GetAsync("/cluster")).Json!["members"]!.AsArray();
