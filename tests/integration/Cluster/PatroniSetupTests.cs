@@ -22,10 +22,10 @@ public sealed class PatroniSetupTests
             TestNode primary = await cluster.PrimaryAsync();
             Printed doctor = await cluster.CommandAsync("doctor");
             foreach (string key in new[] { "bootstrap.dcs.pg_cluster", "checkpoint_segments" })
-            {
                 Assert.Contains(key, await File.ReadAllTextAsync(primary.Log));
-                Assert.Contains(key, doctor.Output);
-            }
+            // The first configuration has no effect any more, unlike the parameter that it has brought into the cluster.
+            Assert.Contains("checkpoint_segments", doctor.Output);
+            Assert.DoesNotContain("bootstrap.dcs", doctor.Output);
             Assert.Equal(400, (await cluster.PatchConfigAsync(new JsonObject { ["loop_wiat"] = 1 })).Status);
             await CheckWithHaproxyAsync(cluster, primary);
 
