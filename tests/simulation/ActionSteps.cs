@@ -23,7 +23,7 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         InitializeAction => Initialize(),
         StartPrimaryAction => Start(true, null, null),
         StartStandbyAction start => Start(false, start.Upstream, start.Mark),
-        PromoteAction promote => Promote(promote.Epoch, promote.Skips),
+        PromoteAction promote => Promote(promote.Epoch, promote.Skips, promote.Names),
         FollowAction follow => Follow(follow.Upstream, follow.Mark, follow.EndsDelay),
         RestoreAction => RestoreBackup(),
         ReconfigureAction change => Reconfigure(change),
@@ -110,9 +110,15 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         }
     }
 
-    private IEnumerable<int> Promote(Epoch epoch, SkippedTimelines? skips)
+    private IEnumerable<int> Promote(Epoch epoch, SkippedTimelines? skips, SyncNames? names)
     {
         yield return Ms(2, 30);
+        if (names is not null && !(Pg.Sync.Names == names && Pg.Sync.IsTaken))
+        {
+            Pg.Sync.Write(names);
+            if (!names.IsBlocked) Pg.Sync.Reload();
+            else foreach (int pause in Restart(new(null, null))) yield return pause;
+        }
         foreach (int pause in AwaitGuard()) yield return pause;
         if (Failure is not null) yield break;
         if (Pg.State != Processes.Standby || Pg.IsHung)
@@ -171,7 +177,7 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
             Pg.FollowMark = mark;
             yield return Ms(1, 10);
         }
-        if (Pg.State != Processes.Standby || Pg.IsHung || world.StepFails()) Fail("PostgreSQL does not answer");
+        if (Pg.State != Processes.Standby || !Pg.Answers || world.StepFails()) Fail("PostgreSQL does not answer");
         else Pg.Upstream = upstream;
     }
 

@@ -48,8 +48,10 @@ internal sealed class DataOracle(World world)
     /// A substitute is elected with the WAL of another candidate. <see cref="Oracle.CheckElectable"/> judges the
     /// substitute's own WAL as soon as it takes over the synchronous set.
     /// </summary>
-    private SimNode ProvenBy(LeaderElected elected) => world.NodeOf(
-        elected.Candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations)?.Node ?? elected.Winner)!;
+    private SimNode ProvenBy(LeaderElected elected) => world.NodeOf(ReplacedIn(elected) ?? elected.Winner)!;
+
+    public static NodeName? ReplacedIn(LeaderElected elected) => elected.Candidates
+        .FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations || verdict.Rule == VerdictRule.Source)?.Node;
 
     private void Elected(LogEntry entry, SimNode winner)
     {

@@ -292,8 +292,7 @@ internal sealed class Oracle(World world)
             if (!other.Eligible || other.Node == elected.Winner || other.Timeline != won.Timeline) continue;
             if (!endAtStand.TryGetValue(StandOf(entry, vacancy, other.Node), out Wal its)) continue;
             // A substitute has to fetch the WAL of the best candidate before its promotion.
-            if (its.Length > end.Length && !(its.End <= entry.Result.State.Lease!.ElectedWal?.End.Lsn
-                && elected.Candidates.Any(static verdict => verdict.Rule == VerdictRule.Collations)))
+            if (its.Length > end.Length && !(its.End <= entry.Result.State.Lease!.ElectedWal?.End.Lsn && DataOracle.ReplacedIn(elected) is not null))
                 throw new InvariantViolation("e", $"{winner.Name} won with {end}, and {other.Node} stood for as eligible with more: {its}");
         }
     }

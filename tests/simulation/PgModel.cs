@@ -58,6 +58,9 @@ internal sealed class PgModel(World world, SimHost host)
     /// </summary>
     private bool knowsNewerTimeline;
 
+    /// <summary>When the server last answered its agent, and when its replay last advanced.</summary>
+    private long answeredMs, replayedMs;
+
     public DataView? Special { get; set; } = new NoData();
     public Incarnation Incarnation { get; set; }
     public ulong SystemIdentifier { get; set; }
@@ -105,7 +108,12 @@ internal sealed class PgModel(World world, SimHost host)
     public bool IsHung => (world.Now < HungUntil || host.DataDisk.Hangs || Stall == StallFault.AllStopped)
         && State is Processes.Standby or Processes.Primary or Processes.Stopping;
     /// <summary>Whether the agent's queries succeed.</summary>
-    public bool Answers => State is Processes.Primary or Processes.Standby && !IsHung && host.Mishap != Mishap.LoginRefused;
+    public bool Answers => State is Processes.Primary or Processes.Standby && !IsHung && !IsLocked && host.Mishap != Mishap.LoginRefused;
+    /// <summary>Since when the agent sees what it sees now.</summary>
+    public long SeenSinceMs => State == Processes.Standby && !Answers ? Math.Max(SinceMs, answeredMs) : SinceMs;
+    /// <summary>Whether the standby has replayed the lock, and not the promotion that releases it.</summary>
+    private bool IsLocked => State == Processes.Standby && world.CatalogLock is { } held
+        && Wal.Of(Wal.Branch, Replayed).Branch == held.Branch && Replayed >= held.Length;
     /// <summary>Whether something of it can commit. A hung one can: it may go on at any instant.</summary>
     public bool IsWritable => State == Processes.Primary || (WasWritable && State is Processes.Stopping or Processes.Orphans);
 
@@ -222,6 +230,12 @@ internal sealed class PgModel(World world, SimHost host)
 
     /// <summary>Whether WAL that it has confirmed was removed from its files, and it has not streamed since.</summary>
     public bool HasLostWal { get; private set; }
+
+    public void LockCatalog()
+    {
+        Append("a transaction locks a shared catalog");
+        world.CatalogLock = Wal;
+    }
 
     public void EndQuery() => IsReplayBlocked = false;
 
@@ -371,6 +385,7 @@ internal sealed class PgModel(World world, SimHost host)
     /// <summary>One step of what PostgreSQL does by itself.</summary>
     public void Tick()
     {
+        if (Answers) answeredMs = world.Now;
         switch (State)
         {
             case Processes.Starting when world.Now >= ReadyAt && lacksRedo:
@@ -429,7 +444,7 @@ internal sealed class PgModel(World world, SimHost host)
         knowsNewerTimeline = world.Options.Plot == Plot.Evidence && UpstreamsFork() is { } fork
             && (knowsNewerTimeline || Replayed <= fork);
         if (Replayed < reachable && !(slow && world.Rng.Chance(0.8)))
-            Replayed = Math.Min(reachable, Replayed + world.Rng.Between(1, EndIsKnown ? 20 : 6));
+            (Replayed, replayedMs) = (Math.Min(reachable, Replayed + world.Rng.Between(1, EndIsKnown ? 20 : 6)), world.Now);
         Replayed = Wal.Of(Wal.Branch, Replayed).Incomplete?.End ?? Replayed;
         if (Replayed == whole) EndIsKnown = true;
         bool was = IsStreaming;
@@ -629,14 +644,34 @@ internal sealed class PgModel(World world, SimHost host)
     public ServerView Server(long localSinceMs)
     {
         ServerView server = world.Archive.IsOn && HasProcesses ? Answer(localSinceMs) with { Recovery = Restorer.View } : Answer(localSinceMs);
-        return FixedTimeline.IsKnown && server is StandbyServer ? server with { Recovery = server.Recovery with { FixedTimeline = FixedTimeline } } : server;
+        if (State != Processes.Standby) return server;
+        RecoveryView recovery = server.Recovery with { FixedTimeline = FixedTimeline };
+        return server with { Recovery = server is StandbyServer ? recovery : WithoutSql(recovery) };
+    }
+
+    /// <summary>What the processes and files of a standby show. A process that waits for a disk is not idle.</summary>
+    private RecoveryView WithoutSql(RecoveryView known)
+    {
+        bool isIdle = world.Now - Math.Max(SinceMs, replayedMs) >= 1_000 && !host.DataDisk.Hangs && !Restorer.IsCalling;
+        return known with
+        {
+            IsIdle = isIdle,
+            End = isIdle && Upstream is null ? new(Readable.Timeline, Readable.End.As<ProvenEnd>(), Readable.Branch.History) : null,
+            Streamed = IsStreaming ? Wal.End : null,
+        };
     }
 
     private ServerView Answer(long localSinceMs)
     {
         if (IsHung) return new ServerUnresponsive(localSinceMs);
+        // Only a session from before the lock can see the lock.
+        if (IsLocked) return new ServerUnresponsive(localSinceMs) { LockedBy = answeredMs > SinceMs ? 1 : null };
         if (State is Processes.Primary or Processes.Standby && !Answers)
-            return new ServerRefusing(WasWritable ? PostgresRole.Primary : PostgresRole.Replica, "28P01", "password authentication failed", localSinceMs);
+        {
+            PostgresRole role = WasWritable ? PostgresRole.Primary : PostgresRole.Replica;
+            return new ServerRefusing(role, "28P01", "password authentication failed", localSinceMs)
+            { History = WasWritable ? TimelineHistory.Truncated(Wal.Timeline, Wal.Branch.History) : null };
+        }
         return State switch
         {
             Processes.None => new ServerStopped(),

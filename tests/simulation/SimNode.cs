@@ -79,6 +79,8 @@ internal sealed class SimNode : SimHost
     public WatchdogModel Watchdog { get; }
     public PromiseKeeper Promises { get; }
     public BrokenRules Broken { get; }
+    /// <summary>A problem that the agent reports without any effect on the node.</summary>
+    public MemberProblem? Reported { get; set; }
     public Decision? LastDecision { get; private set; }
 
     /// <summary>Whether the agent was told to end.</summary>
@@ -213,7 +215,7 @@ internal sealed class SimNode : SimHost
         bool reads = readsWal || (server is StandbyServer { IsStreaming: false, EndOfWal.IsValid: true }
             && Pg.Wal.Length - Pg.Replayed < 100);
         readsWal = false;
-        return reads && Pg.HasData && server is StandbyServer or ServerStopped or ServerStarting
+        return reads && Pg.HasData && server is StandbyServer or ServerStopped or ServerStarting or { Recovery.End: not null }
             ? server with { Recovery = server.Recovery with { Readable = Pg.ReadFiles() } }
             : server;
     }
@@ -227,7 +229,7 @@ internal sealed class SimNode : SimHost
         State = State,
         HasCaughtUp = Log.IsCurrent,
         Data = Pg.Data(),
-        Server = WithReadableWal(Pg.Server(Clock.Local(Pg.SinceMs))),
+        Server = WithReadableWal(Pg.Server(Clock.Local(Pg.SeenSinceMs))),
         Traits = Traits,
         Upgrade = Upgrade.Seen,
         Archive = Pg.Archiver.Latest,

@@ -89,6 +89,9 @@ internal sealed class World
     public bool Breaks(Mutation rule) => Options.Mutation == rule;
 
     public double WriteRate { get; set; } = 0.2;
+
+    /// <summary>The WAL up to an exclusive lock on a shared catalog, whose transaction never ends; otherwise null.</summary>
+    public Wal? CatalogLock { get; set; }
     public double LossRate { get; set; } = 0.01;
     public double DuplicateRate { get; set; } = 0.02;
     public double SlowProposals { get; set; } = 0.01;
@@ -325,7 +328,8 @@ internal sealed class World
         string again = Options.Mutation == Mutation.None ? $"{plot}SIM_SEED={Options.Seed} dotnet test tests/simulation -c Release --filter Seeds"
             : $"MUTATION={Options.Mutation} dotnet test tests/simulation -c Release --filter Every_broken";
         if (Options is { HostLoss: { } plan, Mutation: Mutation.None })
-            again += $"\nor, in the sweep: HOST_LOSS={plan} dotnet test tests/simulation -c Release --filter One_host";
+            again += $"\nor, in the sweep: HOST_LOSS={plan} dotnet test tests/simulation -c Release "
+                + $"--filter {(plan.Impaired is null ? "One_host" : "ImpairedLossTests")}";
         return $"""
             seed {Options.Seed}: {Options}
             violated: {violation.Message}

@@ -22,7 +22,7 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> PromoteAsync(PromoteAction action, ActionContext context, CancellationToken cancellation)
     {
         progress("promoting");
-        if (action.BlocksCommits && await StartBlockedAsync(context, cancellation) is { Failure: not null } unblocked) return unblocked;
+        if (action.Names is { } names && await SetNamesAsync(names, context, cancellation) is { Failure: not null } unset) return unset;
         interrupts = false;
         StepLimit hook = context.Limits.PrePromote;
         if (await HookCommand.RunAsync(instance.Settings.PrePromote, TotalOf(hook), cancellation, StandstillOf("pre_promote", hook)) is { } failure)
@@ -63,13 +63,14 @@ public sealed partial class ActionExecutor
     }
 
     /// <summary>Every process of a server that is started with the names has them. Names that were proven earlier have been in the file since.</summary>
-    private async Task<ActionOutcome> StartBlockedAsync(ActionContext context, CancellationToken cancellation)
+    private async Task<ActionOutcome> SetNamesAsync(SyncNames wanted, ActionContext context, CancellationToken cancellation)
     {
         var names = new SynchronousNames(instance.Settings);
-        string blocked = SyncNames.Blocked.ToString();
-        if (names.AreOnly(blocked)) return ActionOutcome.Ok;
-        names.Write(blocked, false);
-        return await RestartAsync(new(null, null), context, cancellation);
+        if (names.AreOnly(wanted.ToString())) return ActionOutcome.Ok;
+        names.Write(wanted.ToString(), false);
+        if (wanted.IsBlocked) return await RestartAsync(new(null, null), context, cancellation);
+        // A process that is late in giving up its names only delays a commit.
+        return new((instance.Controller.Reload() as SignalResult.Refused)?.Reason);
     }
 
     private async Task<ActionOutcome> AwaitPromotionAsync(Postmaster postmaster, StepLimit limits, CancellationToken cancellation)

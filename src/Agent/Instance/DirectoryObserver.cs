@@ -158,6 +158,14 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
         AttachedDirectories.Learn(instance.Settings, status.SystemIdentifier, status.MajorVersion);
     }
 
+    /// <summary>A standby runs in it that cannot be queried, and its last complete record ends there.</summary>
+    internal void Learn(LocalWalEnd end)
+    {
+        if (Data is not PresentData data) return;
+        WalPosition? found = Wal?.EndAfter(end.Lsn) is { } written ? new(end.Timeline, written) : null;
+        Data = data with { WalEnd = data.WalEnd is { } known && found?.IsBefore(known) == true ? known : found };
+    }
+
     /// <summary>The WAL files of the directory; null when its control data are not known.</summary>
     internal WalFiles? Wal => Control is { } control ? new(instance.Settings.DataDir, control) : null;
 

@@ -278,7 +278,13 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         };
         if (role is not { } runsAs) return null;
         long now = BootClock.NowMs, since = refused is { } before && before.Postmaster == postmaster ? before.View.SinceMs : now;
-        var view = new ServerRefusing(runsAs, known.State, damage ?? known.Text, since);
+        var view = new ServerRefusing(runsAs, known.State, damage ?? known.Text, since)
+        {
+            History = control is { State: ClusterRunState.InProduction, Timeline: var timeline }
+                && HistoryFile.Read(dataDir, timeline)?.History is { } own
+                ? TimelineHistory.Truncated(timeline, own.NewestForks())
+                : null,
+        };
         refused = (postmaster, reader, view, now);
         return view;
     }

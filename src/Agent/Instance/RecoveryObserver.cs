@@ -4,6 +4,7 @@ using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
@@ -26,15 +27,22 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
         if (seen.Server is PrimaryServer) return With(seen, instance.Recovery.Serving(postmaster));
         if (seen.Server is StandbyServer { IsStreaming: true } standby)
             return With(seen, instance.Recovery.Serving(postmaster) with { HasStrayHistory = HasStrayHistory(data, standby.Timeline) });
-        if (seen.Server is not (StandbyServer or ServerStarting { IsStopping: false })) return seen;
+        if (seen.Server is ServerRemnants or ServerStarting { IsStopping: true } or ServerRefusing { Role: PostgresRole.Primary }) return seen;
         RecoveryLook look = instance.Recovery.Look(postmaster, instance.Settings.DataDir);
         if (seen.Server is StandbyServer open && (open.EndOfWal.IsValid || look.View.RestoreBusyMs == 0)) return With(seen, look.View);
         if (!SignalFiles.HasStandby(instance.Settings.DataDir)) return With(seen, look.View with { IsIdle = false });
         directory.Runs(isStandby: true);
         if ((look.View.IsIdle || (seen.Server is StandbyServer && look.View.RestoreSilentMs >= SlowCallMs))
             && (look.StartupPid, look.Ticks) != (read.StartupPid, read.Ticks))
+        {
             read = (look.StartupPid, look.Ticks, await ReadEndAsync(cancellation));
-        return With(seen with { Data = directory.Data! }, look.View with { End = look.StartupPid == read.StartupPid ? read.End : null });
+            if (read.End is { } end && seen.Server is not StandbyServer) directory.Learn(end);
+        }
+        return With(seen with { Data = directory.Data! }, look.View with
+        {
+            End = look.StartupPid == read.StartupPid ? read.End : null,
+            Streamed = seen.Server is StandbyServer ? null : WalReceiver.FlushedBy(postmaster.Pid),
+        });
     }
 
     private static Observation With(Observation seen, RecoveryView recovery) => seen with { Server = seen.Server with { Recovery = recovery } };

@@ -206,7 +206,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             ApiUrl = $"{node.RestApi.Url}/patroni",
             Host = postgres.ConnectAddress.Host,
             Port = postgres.ConnectAddress.Port,
-            Timeline = status?.Timeline ?? (seen.Data as PresentData)?.Timeline ?? default,
+            Timeline = (seen.Server as ServerRefusing)?.History?.Timeline ?? status?.Timeline ?? (seen.Data as PresentData)?.Timeline ?? default,
             WriteLsn = status is { InRecovery: false } ? status.WriteLsn : default,
             ReceiveLsn = status is { InRecovery: true } ? status.ReceiveLsn ?? default : default,
             ReplayLsn = status is { InRecovery: true } ? status.ReplayLsn ?? default : default,

@@ -11,9 +11,7 @@ namespace Patroni.Raft.StateMachine.Commands;
 /// <param name="Incarnation">The life of its data directory.</param>
 /// <param name="Timeline">Its timeline.</param>
 /// <param name="EndOfWal">Proven end of its local WAL.</param>
-/// <param name="ReplayLsn">
-/// 0/0. Older programs said here how far it had replayed, which decides nothing: a standby that goes on replaying would stand anew at every look.
-/// </param>
+/// <param name="ReplayLsn">How far it has replayed; 0/0 if PostgreSQL cannot be queried.</param>
 /// <param name="FailoverPriority">Its failover priority.</param>
 /// <param name="History">Its timeline history, oldest first.</param>
 public sealed record StandForElection(

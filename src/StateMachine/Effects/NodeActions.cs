@@ -64,8 +64,8 @@ public sealed record PromoteAction(Epoch Epoch) : NodeAction
 {
     /// <summary>The timeline of a standby that is not open for SQL; null when PostgreSQL reported its timeline.</summary>
     public TimelineId? From { get; init; }
-    /// <summary>Whether PostgreSQL must first be started with synchronous standby names that make every commit wait.</summary>
-    public bool BlocksCommits { get; init; }
+    /// <summary>The synchronous standby names that a standby without SQL must get first; null if it keeps its names.</summary>
+    public SyncNames? Names { get; init; }
     /// <summary>The timelines whose numbers the promotion must skip; null if the next number is free.</summary>
     public SkippedTimelines? Skips { get; init; }
     /// <summary>The standby's last segment, if another member may have archived it as a partial file; otherwise null.</summary>

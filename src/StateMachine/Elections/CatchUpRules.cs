@@ -46,7 +46,7 @@ internal static class CatchUpRules
         bool isBehind = standby.ReachedLsn < source.EndOfWal;
         bool isRequired = standby.ReachedLsn < view.State.Lease!.ElectedWal?.End.Lsn && IsSubstitute(view.State);
         string reason = $"fetching WAL from {source.Node} before the promotion, "
-            + (isRequired ? $"because {source.Node} has other collation libraries" : $"so that {source.Node} needs no pg_rewind");
+            + (isRequired ? $"because this member was elected in place of {source.Node}" : $"so that {source.Node} needs no pg_rewind");
         bool begins = isRequired
             ? Progresses(view) && !RetryRules.FailedHere(view, ActionKind.Follow)
             : last is null && isBehind && IsNear(view, standby);

@@ -68,7 +68,7 @@ internal static class ElectionDecisions
         if (view.Traits.RestoresFromArchive && view.Server is StandbyServer { Upstream: null } fetching
             && (stand.HasNoLaterWal ? fetching.ReplayLsn : fetching.ReachedLsn) > (Lsn)stand.EndOfWal)
             return Withdraw("the member has fetched more WAL from the archive", "entering the leader election again with the WAL from the archive");
-        return WhyOutdated(view, stand) is { } change
+        return WhyOutdated(view, vacancy, stand) is { } change
             ? Withdraw(change)
             : GiveUpTarget(view, vacancy, stand)
                 ?? Decision.Wait(NodeRule.ElectionStood, DescribeCandidacy(view.State, vacancy, stand));
@@ -108,7 +108,7 @@ internal static class ElectionDecisions
         return $"{candidacy}, but is not eligible: {own.Reason}";
     }
 
-    private static string? WhyOutdated(NodeView view, Stand stand)
+    private static string? WhyOutdated(NodeView view, Vacancy vacancy, Stand stand)
     {
         if (view.Memory.Disks.IsTroubled) return view.Memory.Disks.Reason;
         if (view.Verdict.Revokes(DataUse.Stand) is { } defect) return Describe(defect);
@@ -120,10 +120,13 @@ internal static class ElectionDecisions
             : LaterWalRules.HasNoneElsewhere(view, stand.Timeline)))
             return "the member has found that it has no WAL of a later timeline";
         if (BrokenLoginDecisions.IsRestartDue(view)) return "all new logins fail, so PostgreSQL restarts first";
-        bool mayLead = PriorityOf(view) > 0;
+        bool mayLead = PriorityOf(view) > 0 && FileAnswerDecisions.MayLead(view, vacancy, stand);
         if (mayLead != stand.FailoverPriority > 0)
-            return mayLead ? "the member has become eligible for promotion" : FencingDecisions.WhyUnprotected(view) ?? "nofailover is set";
-        bool isStandby = view.Server is StandbyServer || RecoveryDecisions.EndWithoutSql(view)?.Lsn == stand.EndOfWal;
+        {
+            return mayLead ? "the member has become eligible for promotion"
+                : (view.Server as ServerRefusing)?.Reason ?? FencingDecisions.WhyUnprotected(view) ?? "nofailover is set";
+        }
+        bool isStandby = view.Server is StandbyServer || UnqueryableRules.End(view)?.Lsn == stand.EndOfWal;
         return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation ? null : "PostgreSQL is no longer running as a standby";
     }
 
@@ -151,14 +154,15 @@ internal static class ElectionDecisions
     private static Decision? StayOutInPause(NodeView view, Vacancy vacancy)
     {
         if (!view.State.Settings.Pause || vacancy.Candidate == view.Self) return null;
-        bool confirmsCandidate = vacancy.Candidate is not null && ClientRules.IsAsked(view) && view.Server is StandbyServer { LowLimits: "" };
+        bool confirmsCandidate = vacancy.Candidate is not null && ClientRules.IsAsked(view)
+            && (view.Server is StandbyServer { LowLimits: "" } || UnqueryableRules.WhyStuck(view) is not null);
         return confirmsCandidate ? null : Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
     }
 
     /// <summary>A member on an earlier timeline would be promoted without the archived WAL of the later one.</summary>
     private static Decision? AwaitArchivedTimeline(NodeView view, Vacancy vacancy)
     {
-        if (view is not { Traits.RestoresFromArchive: true, Server: StandbyServer { Upstream: null } or ServerStarting { Recovery.End: not null } }
+        if (view is not { Traits.RestoresFromArchive: true, Server: StandbyServer { Upstream: null } or not StandbyServer and { Recovery.End: not null } }
             || !ArchivedWalRules.IsOnEarlierTimeline(view) || ArchivedWalRules.Need(view) == ArchiveNeed.None) return null;
         TimelineId latest = view.State.LatestPromotion!.Timeline;
         bool hasRestarted = view.Memory.Actions.Last is { Kind: ActionKind.Restart } last && last.Context == ActionContexts.ContextOf(view.State);
@@ -179,9 +183,6 @@ internal static class ElectionDecisions
         int priority = PriorityOf(view);
         switch (view.Server)
         {
-            // Neither the end of its WAL nor how its promotion goes could be asked.
-            case ServerRefusing refusing:
-                return DeclineOnce(view, vacancy, refusing.Reason);
             case ServerStopped when RetryRules.TooSoonHere(view, ActionKind.StartStandby) && !RestoreCommandRules.RetriesAtOnce(view):
                 return DeclineOnce(view, vacancy, $"PostgreSQL does not start: {RetryRules.AttemptsOf(view, ActionKind.StartStandby)!.Reason}");
             case ServerStopped when Yields(view, vacancy):
@@ -223,10 +224,9 @@ internal static class ElectionDecisions
                 return restart;
             case StandbyServer:
                 return AwaitRecovery(view, vacancy, NodeRule.ElectionEndUnknown, "PostgreSQL is still replaying WAL, so its last WAL position is not known yet");
-            case ServerStarting starting:
-                return StandWithoutSql(view, vacancy, starting, priority);
             default:
-                return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
+                return FileAnswerDecisions.Decide(view, vacancy, priority, ContinuityOf(view))
+                    ?? AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
         }
     }
 
@@ -317,27 +317,6 @@ internal static class ElectionDecisions
             return Decision.Wait(NodeRule.ElectionDeclined, reason);
         Incarnation incarnation = view.Data is PresentData data ? data.Incarnation : default;
         return Decision.Do(NodeRule.ElectionDecline, reason, new Propose(new DeclineElection(vacancy.Id, view.Self, incarnation, reason)));
-    }
-
-    /// <summary>
-    /// A standby opens for SQL only when it knows all running transactions. After a restart from a checkpoint at which a transaction had more than 64
-    /// subtransactions, that takes further WAL from a primary. It can be promoted all the same.
-    /// </summary>
-    private static Decision StandWithoutSql(NodeView view, Vacancy vacancy, ServerStarting starting, int priority)
-    {
-        if (RecoveryDecisions.EndWithoutSql(view) is { } end)
-        {
-            return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {end.Timeline} and WAL up to {end.Lsn}, as read from the WAL files",
-                new Propose(new StandForElection(vacancy.Id, view.Self, ((PresentData)view.Data).Incarnation, end.Timeline, end.Lsn, ReplayLsn: default,
-                    priority, end.History)
-                { Continuity = ContinuityOf(view), HasNoLaterWal = LaterWalRules.HasNoneElsewhere(view, end.Timeline) }));
-        }
-        if (starting.Recovery.IsIdle && !view.IsDetached && !RetryRules.TooSoon(view, ActionKind.Restart))
-        {
-            return Decision.Do(NodeRule.ElectionDetach, "PostgreSQL does not accept connections yet; restarting it without an upstream before the leader election",
-                new RunAction(new RestartAction(null, null)));
-        }
-        return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
     }
 
     /// <summary>After one ttl the member declines, so that the reason is visible. It still stands as soon as it can.</summary>

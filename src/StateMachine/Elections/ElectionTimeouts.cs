@@ -36,8 +36,8 @@ internal static class ElectionTimeouts
         if (triedWithTheseAnswers && !HasSupersedingWinner(state, vacancy)) return clock.FruitlessAtMs + ttlMs;
         // Whoever else is slow to answer is better than a node that people work on.
         bool onlySpared = vacancy.Candidate is null && vacancy.Stands.Keys.All(node => state.Members.GetValueOrDefault(node) is { Maintenance: not null });
-        long due = clock.VacancyAtMs
-            + (onlySpared ? ttlMs : awaitsSubstitute || AwaitsCandidate(state, vacancy) ? Math.Min(ttlMs, Takeover.CandidateWaitMs) : UsualMs(state));
+        bool awaitsMember = awaitsSubstitute || AwaitsCandidate(state, vacancy) || AwaitsNewAnswer(state, vacancy);
+        long due = clock.VacancyAtMs + (onlySpared ? ttlMs : awaitsMember ? Math.Min(ttlMs, Takeover.CandidateWaitMs) : UsualMs(state));
         // After a restart of the whole cluster, the member with the most WAL may be the last one to start.
         bool groupJustStarted = clock.VacancyAtMs - startedMs < ttlMs;
         return groupJustStarted ? Math.Max(due, startedMs + ttlMs + RebootDelayMs(state, vacancy)) : due;
@@ -56,6 +56,11 @@ internal static class ElectionTimeouts
     private static bool AwaitsCandidate(ClusterState state, Vacancy vacancy) =>
         state.Handover is not null && vacancy is { Reason: VacancyReason.Switchover, Candidate: { } candidate } && !HasAnswered(vacancy, candidate)
         && state.Members.GetValueOrDefault(candidate) is { Presence: MemberPresence.Alive };
+
+    /// <summary>Whether a member has withdrawn its answer after a round without a winner, as it does for a restart.</summary>
+    private static bool AwaitsNewAnswer(ClusterState state, Vacancy vacancy) =>
+        vacancy.LastFruitlessIndex > 0 && vacancy.NewestAnswers.Keys.Any(node => !HasAnswered(vacancy, node)
+            && state.Members.GetValueOrDefault(node) is { Presence: MemberPresence.Alive });
 
     /// <summary>The present winner of an election that is open to all members; null if there is none, or if it wins only as a last resort.</summary>
     private static Stand? PreferredWinner(ClusterState state, Vacancy vacancy) =>

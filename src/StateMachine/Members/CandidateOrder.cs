@@ -20,6 +20,7 @@ internal sealed class CandidateOrder(ClusterState state, NodeName? leader, bool 
         (static (_, one) => one.Timeline.Value, static (best, other) => Why.TimelineBelowWinner.Of(other.Timeline, best.Timeline)),
         (static (order, one) => order.PutsSlotsFirst && order.LacksSlots(one) ? 0 : 1, static (_, _) => Why.FeedsNotReady.Of()),
         (static (_, one) => ((Lsn)one.EndOfWal).Value, static (best, other) => Why.BehindWinner.Of(Lsn.Lag(other.EndOfWal, best.EndOfWal))),
+        (static (order, one) => one.IsFromFiles && order.Has(FeatureLevels.FileAnswerLevel) ? 0 : 1, static (_, _) => Why.Unqueryable.Of()),
         (static (order, one) => order.LacksSlots(one) ? 0 : 1, static (_, _) => Why.FeedsNotReady.Of()),
         (static (order, one) => order.LacksCarrier(one) ? 0 : 1, static (_, _) => Why.NoCarrier.Of()),
         (static (order, one) => -order.RankOf(one), static (_, _) => Why.LessReady.Of()),

@@ -28,6 +28,10 @@ public static class ElectionRules
         static (state, _, stand) => stand.FailoverPriority <= 0 && Fitness.HasRecoveryTarget(state, stand.Node)
             ? (VerdictRule.RecoveryTarget, Why.RecoveryTarget.Of())
             : null,
+        static (state, _, stand) => stand is { FailoverPriority: <= 0, IsFromFiles: true } && state.FeatureLevel >= FeatureLevels.FileAnswerLevel
+            && state.Members.GetValueOrDefault(stand.Node) is { } member && Fitness.RejectsAgent(member.Report)
+            ? (VerdictRule.RejectsAgent, Why.RejectsAgent.Of())
+            : null,
         static (state, _, stand) => WalGapRules.Refusal(state, stand),
         static (state, _, stand) => DataVerdict.Of(state, stand).Forbids(DataUse.Win, DataFinding.Diverged)
             ? (VerdictRule.Lineage, Why.Diverged.Of())
@@ -65,12 +69,15 @@ public static class ElectionRules
 
         var order = new CandidateOrder(state, vacancy.FormerHolder, isPlanned: false);
         eligible.Sort((left, right) => order.Compare(left, right) is not 0 and var result ? result : left.Node.CompareTo(right.Node));
-        Stand? best = eligible.FirstOrDefault(), substitute = best is null ? null : SubstituteRules.For(state, vacancy, best);
+        Stand? best = eligible.FirstOrDefault() ?? BestSource(state, vacancy, order);
+        Stand? substitute = best is null ? null : SubstituteRules.For(state, vacancy, best);
         if (substitute is not null)
         {
-            refused.RemoveAll(verdict => verdict.Node == substitute.Node);
-            refused.Add(Verdict(best!, false, VerdictRule.Collations, Why.OtherLibraries.Of(substitute.Node)));
-            eligible = [substitute, .. eligible.Except([best!, substitute])];
+            refused.RemoveAll(verdict => verdict.Node == substitute.Node || verdict.Node == best!.Node);
+            refused.Add(best!.FailoverPriority > 0
+                ? Verdict(best, false, VerdictRule.Collations, Why.OtherLibraries.Of(substitute.Node))
+                : Verdict(best, false, VerdictRule.Source, Why.OnlySource.Of(substitute.Node)));
+            eligible = [substitute, .. eligible.Except([best, substitute])];
         }
         refused.Sort(static (left, right) => left.Node.CompareTo(right.Node));
         var verdicts = ImmutableArray.CreateBuilder<CandidateVerdict>(eligible.Count + refused.Count);
@@ -79,6 +86,17 @@ public static class ElectionRules
         verdicts.AddRange(refused);
         return new(eligible.Count > 0 ? eligible[0] : null, verdicts.ToImmutable()) { Replaced = substitute is null ? null : best };
     }
+
+    /// <summary>
+    /// The member that would win but for its priority of 0, or null. A member with a recovery target has its own rule:
+    /// it restarts without the target.
+    /// </summary>
+    private static Stand? BestSource(ClusterState state, Vacancy vacancy, CandidateOrder order) =>
+        state.FeatureLevel < FeatureLevels.FileAnswerLevel ? null : vacancy.Stands.Values
+            .Where(stand => stand.FailoverPriority <= 0 && !Fitness.HasRecoveryTarget(state, stand.Node)
+                && Refusal(state, vacancy, stand with { FailoverPriority = 1 }) is null)
+            .Order(order)
+            .FirstOrDefault();
 
     /// <summary>Whether a candidate passes every check except those that ask how much WAL it has.</summary>
     internal static bool LacksOnlyWal(ClusterState state, Vacancy vacancy, Stand stand) =>

@@ -47,6 +47,16 @@ public static class Fitness
         state is { FeatureLevel: >= FeatureLevels.EvidenceLevel, Settings.IsStandbyCluster: false }
             && Reports(state, node, ProblemCodes.RecoveryTarget);
 
+    /// <summary>Whether the agent cannot query the member now. With an open session, it only warns of its next login.</summary>
+    internal static bool RejectsAgent(MemberReport report) => report.Flushed is null && report.Findings.Has(ProblemCodes.RefusesAgent);
+
+    /// <summary>
+    /// Whether a member can serve as the leader although PostgreSQL rejects its agent. Such an agent can neither add a
+    /// synchronous standby nor check the WAL of a remote primary.
+    /// </summary>
+    internal static bool MayLeadWithoutSql(ClusterState state, NodeName node) =>
+        !state.IsStandbyCluster && !StrictRules.NeedsStandby(state, node);
+
     private static bool Reports(ClusterState state, NodeName node, string code) =>
         state.Members.GetValueOrDefault(node)?.Report.Findings.Has(code) == true;
 

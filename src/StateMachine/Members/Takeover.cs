@@ -73,23 +73,28 @@ public static class Takeover
             IsLastResort = purpose != TakeoverPurpose.AutomaticFailover && CollationRules.DiffersFromPrimary(state, member.Name),
         };
 
-    /// <summary>A running standby that cannot win still confirms the others' WAL in quorum mode, as a candidate with priority 0.</summary>
+    /// <summary>Whether a standby that cannot win still answers with its WAL position, as a candidate with priority 0.</summary>
+    private static bool Confirms(ClusterState state, Member member) =>
+        member is { Presence: MemberPresence.Alive, Report: { State: PostgresState.Running, Role: PostgresRole.Replica, DiskTrouble: "" } }
+        && (state.Sync.Quorum > 0 || (Fitness.RejectsAgent(member.Report) && Fitness.WhyDeclines(member.Report) is null));
+
     private static TakeoverAssessment PredictElection(ClusterState state, TakeoverVerdict[] verdicts)
     {
-        // A member with a recovery target is restarted for the election only if no other member can take over.
-        TakeoverAssessment withTargets = PredictElection(state, verdicts, keepsTargets: true);
-        return withTargets.Best() is null && verdicts.Any(one => Fitness.HasRecoveryTarget(state, one.Member.Name))
-            ? PredictElection(state, verdicts, keepsTargets: false)
-            : withTargets;
+        TakeoverAssessment preferred = PredictElection(state, verdicts, withLastResorts: false);
+        return preferred.Best() is null && verdicts.Any(one => LeadsOnlyAlone(state, one.Member))
+            ? PredictElection(state, verdicts, withLastResorts: true)
+            : preferred;
     }
 
-    private static TakeoverAssessment PredictElection(ClusterState state, TakeoverVerdict[] verdicts, bool keepsTargets)
+    /// <summary>Whether a member stands with its priority only if no other member can take over.</summary>
+    private static bool LeadsOnlyAlone(ClusterState state, Member member) =>
+        Fitness.HasRecoveryTarget(state, member.Name) || Fitness.RejectsAgent(member.Report);
+
+    private static TakeoverAssessment PredictElection(ClusterState state, TakeoverVerdict[] verdicts, bool withLastResorts)
     {
-        bool MayWin(TakeoverVerdict one) =>
-            one.IsEligible && !(keepsTargets && Fitness.HasRecoveryTarget(state, one.Member.Name));
+        bool MayWin(TakeoverVerdict one) => one.IsEligible && (withLastResorts || !LeadsOnlyAlone(state, one.Member));
         ImmutableSortedDictionary<NodeName, Stand> stands = verdicts
-            .Where(static one => one.IsEligible
-                || one.Member is { Presence: MemberPresence.Alive, Report: { State: PostgresState.Running, Role: PostgresRole.Replica, DiskTrouble: "" } })
+            .Where(one => one.IsEligible || Confirms(state, one.Member))
             .Select(one => MayWin(one)
                 ? CandidacyOf(state, one.Member)
                 : CandidacyOf(state, one.Member) with { FailoverPriority = 0 })
@@ -124,7 +129,9 @@ public static class Takeover
             ? [new(latest.ParentTimeline, latest.ForkLsn)]
             : [];
         if (report.Timeline > latest?.Timeline) history = history.Add(new(latest.Timeline, end));
-        return new(default, member.Name, report.Incarnation, report.Timeline, end.As<ProvenEnd>(), new(end.Value - (ulong)ReplayLag(report)),
+        bool answersFromFiles = Fitness.RejectsAgent(report) || report.Findings.Has(NodeRule.FollowUnresponsive.Id);
+        return new(default, member.Name, report.Incarnation, report.Timeline, end.As<ProvenEnd>(),
+            answersFromFiles ? default : new(end.Value - (ulong)ReplayLag(report)),
             report.Tags.FailoverPriority, history, 0)
         { Continuity = report.IsReverted ? DataContinuity.Reverted : DataContinuity.Continuous };
     }

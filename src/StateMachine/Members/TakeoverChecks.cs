@@ -28,6 +28,10 @@ internal static class TakeoverChecks
         // Such a member restarts before it stands in an election, so it stays a candidate once the leader is gone.
         new("member.logins-fail", Now, static (state, member) =>
             state.Leadership is Led && RehearsalRules.LoginsFail(member.Report) ? "all new logins to its PostgreSQL fail" : null),
+        new("member.refuses-agent", Now, static (state, member) =>
+            Fitness.RejectsAgent(member.Report) && !Fitness.MayLeadWithoutSql(state, member.Name)
+            ? $"PostgreSQL rejects the agent; see the problem {ProblemCodes.RefusesAgent}"
+            : null),
         new("member.recovery-target", Requested, static (state, member) =>
             state.Leadership is Led && Fitness.HasRecoveryTarget(state, member.Name)
             ? "PostgreSQL runs with a recovery target; restart the member first, which removes the target"

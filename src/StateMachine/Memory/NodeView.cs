@@ -51,6 +51,8 @@ public sealed record NodeView
     public bool HasReported { get; init; }
     /// <summary>Whether this life of the agent pointed the standby to nobody, and PostgreSQL has taken it.</summary>
     public bool IsDetached => Memory.Replication.Upstream is { Name: null, IsBeingSet: false };
+    /// <summary>Whether this life of the agent started the standby without an upstream, and has given it none since.</summary>
+    public bool WasStartedDetached => Memory.Replication.Upstream is { Name: null, IsBeingSet: false, IsFromStart: true };
     /// <summary>When this node applied its own newest report, CLOCK_BOOTTIME milliseconds.</summary>
     public long ReportedAtMs { get; init; }
     /// <summary>How the observation changes the arming of the fence.</summary>

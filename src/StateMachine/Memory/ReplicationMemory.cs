@@ -53,11 +53,11 @@ public sealed record ReplicationMemory
 
     internal ReplicationMemory Before(NodeAction action) => action switch
     {
-        StartStandbyAction start => this with { Upstream = new(start.Upstream, true) },
+        StartStandbyAction start => this with { Upstream = new(start.Upstream, true) { IsFromStart = true } },
         FollowAction follow => this with { Upstream = new(follow.Upstream, true) },
         RestartAction { AsPrimaryUnder: null } restart => this with
         {
-            Upstream = new(restart.Upstream, true),
+            Upstream = new(restart.Upstream, true) { IsFromStart = true },
             GapAtRestart = Reading is { Wal: var wal } && !wal.Reaches(Reading.Received) ? wal.End : null,
         },
         _ => this,

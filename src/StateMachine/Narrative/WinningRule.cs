@@ -18,6 +18,8 @@ public sealed record WinningRule(string Rule, string Sentence)
         if (best is null) return new("election.by-creation", $"{winner} bootstrapped the cluster");
         if (candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations) is { } replaced)
             return new("election.by-collations", $"{winner} took over with the WAL of {replaced.Node}, which had other collation libraries");
+        if (candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Source) is { } source)
+            return new("election.by-source", $"{winner} took over with the WAL of {source.Node}, which could not be promoted");
         if (next is null) return new("election.by-default", $"{winner} was the only eligible candidate, with WAL up to {best.EndOfWal}");
         if (best.Timeline != next.Timeline)
             return new("election.by-timeline", $"{winner} had a newer timeline ({best.Timeline}) than {next.Node} ({next.Timeline})");
@@ -26,6 +28,8 @@ public sealed record WinningRule(string Rule, string Sentence)
         if (best.EndOfWal != next.EndOfWal)
             return new("election.by-end-of-wal",
                 $"{winner} had the most WAL ({best.EndOfWal}), {Lsn.Lag(next.EndOfWal, best.EndOfWal)} bytes more than {next.Node} ({next.EndOfWal})");
+        if (Matches(next.Why, Why.Unqueryable.Of()))
+            return new("election.by-query", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}), which could not be queried");
         if (Matches(next.Why, Why.NoCarrier.Of()))
             return new("election.by-carrier", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}), which could not serve the virtual IP");
         if (Matches(next.Why, Why.LessReady.Of()))

@@ -16,6 +16,9 @@ public sealed record RecoveryView
     /// <summary>The end of the local WAL of a standby that has no upstream and does not tell it through SQL; null when it is not known.</summary>
     public LocalWalEnd? End { get; init; }
 
+    /// <summary>How far the WAL receiver of a standby that cannot be queried has flushed; null when none streams.</summary>
+    public Lsn? Streamed { get; init; }
+
     /// <summary>For how long the running <c>restore_command</c> has delivered nothing, in milliseconds; 0 when none runs.</summary>
     public long RestoreSilentMs { get; init; }
 

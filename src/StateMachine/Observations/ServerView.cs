@@ -54,6 +54,9 @@ public sealed record ServerUnresponsive(long SinceMs) : ServerView
 /// <param name="SinceMs">Since when, CLOCK_BOOTTIME milliseconds.</param>
 public sealed record ServerRefusing(PostgresRole Role, string SqlState, string Problem, long SinceMs) : ServerView
 {
+    /// <summary>The history of a primary's timeline, from its files; null for a standby, and if they cannot be read.</summary>
+    public TimelineHistory? History { get; init; }
+
     /// <summary>One sentence for the DBA.</summary>
     public string Reason => SqlState.Length > 0
         ? $"PostgreSQL is running but rejects the agent: {Problem} (SQLSTATE {SqlState})"

@@ -63,9 +63,9 @@ internal static class PromotionChecks
     /// The report of a promotion that has ended before the checked WAL; otherwise null. A file can still be replaced
     /// after the check, for example by a <c>restore_command</c> that was already running.
     /// </summary>
-    public static Decision? AfterPromotion(NodeView view, LeaderLease lease, PrimaryServer primary) =>
+    public static Decision? AfterPromotion(NodeView view, LeaderLease lease, TimelineHistory history) =>
         Unreported(view, lease) is { } elected && view.Memory.Replication.Checked is { } check && check.Epoch == lease.Epoch
-        && primary.Timelines.Locate(elected.End.Timeline, elected.End.Lsn) is (WalPlace.Beyond, var fork) && fork < check.End
+        && history.Locate(elected.End.Timeline, elected.End.Lsn) is (WalPlace.Beyond, var fork) && fork < check.End
             ? Report(lease, elected, fork, isPromoted: true)
             : null;
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Elections;
@@ -42,7 +43,8 @@ internal static class PromotionDecisions
             case ServerStopped:
                 return Decision.Do(NodeRule.LeaderStartToPromote, "PostgreSQL stopped before its promotion; starting it as a standby first",
                     new RunAction(new StartStandbyAction(null)));
-            case StandbyServer or ServerStarting when RetryRules.FailedHere(view, ActionKind.Promote):
+            case var server when (server is StandbyServer or ServerStarting || UnqueryableRules.Applies(view))
+                && RetryRules.FailedHere(view, ActionKind.Promote):
                 return GiveUpPromotion(view);
             case StandbyServer { LowLimits.Length: > 0 } low when !RetryRules.FailedHere(view, ActionKind.Restart):
                 return Decision.Do(NodeRule.LeaderLowLimits, $"{RecoveryDecisions.WhyReplayWaits(low)}; restarting PostgreSQL with the primary's values before the promotion",
@@ -62,15 +64,12 @@ internal static class PromotionDecisions
                     new RunAction(
                         TimelineRules.Promotion(view.Observed, lease.Epoch, new(standby.Timeline, standby.ReachedLsn))));
             case PrimaryServer primary:
-                return PromotionChecks.AfterPromotion(view, lease, primary) ?? ReportPromotion(view, lease, primary);
-            // After a crash during the catch-up, a promotion without SQL needs a server that receives nothing.
-            case ServerStarting { Recovery.IsIdle: true } when !view.IsDetached && !IsPromotedHere(view)
-                && CatchUpRules.Source(view.State) is not null && !RetryRules.TooSoon(view, ActionKind.Restart):
-                return Decision.Do(NodeRule.LeaderCatchUp, "restarting PostgreSQL without an upstream before the promotion",
-                    new RunAction(new RestartAction(null, null)));
-            case ServerStarting when !IsPromotedHere(view) && RecoveryDecisions.EndWithoutSql(view) is { } end:
-                return StayOnTimeline(view, end.Timeline) ?? PromotionChecks.BeforeOrder(view, lease, end.Timeline)
-                    ?? PromoteWithoutSql(view, lease, end);
+                return PromotionChecks.AfterPromotion(view, lease, primary.Timelines) ?? ReportPromotion(view, lease, primary);
+            // Without SQL, the agent cannot add a synchronous standby, so commits must not depend on one.
+            case ServerRefusing { History: { } history } when view.State.Settings.SynchronousMode == SynchronousMode.Off || IsAlone(view):
+                return PromotionChecks.AfterPromotion(view, lease, history) ?? ReportPromotion(view, lease, history, []);
+            case var _ when WithoutSql(view, lease) is { } step:
+                return step;
             case ServerStarting { Recovery.RestoreBusyMs: 0 } starting when LeaderDecisions.IsOverdue(view, starting.SinceMs):
                 return LeaderDecisions.GiveUpStart(view, LeaderDecisions.NotStarted(view));
             // A promotion that cannot be reported makes nobody a primary.
@@ -132,17 +131,20 @@ internal static class PromotionDecisions
         ? LeaderDecisions.GiveUpStart(view, $"synchronous_standby_names could not be set before the promotion: {view.Memory.Sync.Failure}")
         : retry with { Rule = NodeRule.LeaderStartOverdue };
 
-    internal static Decision ReportPromotion(NodeView view, LeaderLease lease, PrimaryServer primary)
+    internal static Decision ReportPromotion(NodeView view, LeaderLease lease, PrimaryServer primary) =>
+        ReportPromotion(view, lease, primary.Timelines, primary.Notes);
+
+    private static Decision ReportPromotion(NodeView view, LeaderLease lease, TimelineHistory primary, ImmutableArray<SwitchNote> notes)
     {
         bool supersedes = lease.SupersedingTimeline is not null;
-        if (!supersedes && UnrecordedHistory(view.State, view.Self, primary) is { IsEmpty: false } missing)
+        if (!supersedes && UnrecordedHistory(view.State, view.Self, primary, notes) is { IsEmpty: false } missing)
             return Decision.Do(NodeRule.LeaderReportHistory, "adding missing timeline switches to the cluster's timeline history",
                 new Propose(new AppendHistory(lease.Epoch, missing)));
-        bool first = view.State.Lineage.IsEmpty || primary.History.IsEmpty;
-        TimelineFork? fork = first ? null : primary.History[^1];
+        bool first = view.State.Lineage.IsEmpty || primary.Forks.IsEmpty;
+        TimelineFork? fork = first ? null : primary.Forks[^1];
         return Decision.Do(NodeRule.LeaderReportPromoted, $"PostgreSQL is primary on timeline {primary.Timeline}",
             new Propose(new ReportPromoted(lease.Epoch, view.Self, primary.Timeline, fork?.Timeline ?? default, fork?.SwitchLsn ?? default)
-            { History = supersedes ? primary.History : [] }));
+            { History = supersedes ? primary.Forks : [] }));
     }
 
     /// <summary>
@@ -150,19 +152,20 @@ internal static class PromotionDecisions
     /// cluster, or what another node said of promotions that came to nothing. Without them nobody could tell whether WAL of a timeline that was left there
     /// belongs to the leader's history. What precedes the newest recorded promotion is settled.
     /// </summary>
-    private static ImmutableArray<HistoryEntry> UnrecordedHistory(ClusterState state, NodeName holder, PrimaryServer primary)
+    private static ImmutableArray<HistoryEntry> UnrecordedHistory(
+        ClusterState state, NodeName holder, TimelineHistory primary, ImmutableArray<SwitchNote> notes)
     {
         TimelineId last = state.History.IsEmpty ? default : state.History[^1].Timeline;
         TimelineId settled = state.LatestPromotion?.Timeline ?? default;
         var missing = ImmutableArray.CreateBuilder<HistoryEntry>();
-        int earlier = state.Lineage.IsEmpty ? primary.History.Length : primary.History.Length - 1;
+        int earlier = state.Lineage.IsEmpty ? primary.Forks.Length : primary.Forks.Length - 1;
         for (int i = 0; i < earlier; i++)
         {
-            TimelineFork fork = primary.History[i];
+            TimelineFork fork = primary.Forks[i];
             bool unknown = fork.Timeline > last || (fork.Timeline >= settled && state.Timelines.Contradicts(fork));
             // What follows a switch that the log knows otherwise came from there too.
             if (!unknown && missing.Count == 0) continue;
-            SwitchNote? note = primary.Notes.FirstOrDefault(known => known.Timeline == fork.Timeline);
+            SwitchNote? note = notes.FirstOrDefault(known => known.Timeline == fork.Timeline);
             missing.Add(new(fork.Timeline, fork.SwitchLsn, note?.Reason ?? "", note?.UnixMs ?? 0, holder));
         }
         return missing.ToImmutable();
@@ -201,13 +204,28 @@ internal static class PromotionDecisions
             : Decision.Wait(NodeRule.LeaderApplyFirst, "this member won the leader election and will be promoted when it has replayed most of its remaining WAL");
     }
 
-    /// <summary>Names that make commits wait cannot be checked without SQL, so the promotion takes them along and PostgreSQL is started with them.</summary>
+    /// <summary>The next step of a winner that cannot be queried; null while the winner waits for PostgreSQL.</summary>
+    private static Decision? WithoutSql(NodeView view, LeaderLease lease)
+    {
+        if (IsPromotedHere(view) || (view.Server is ServerRefusing && !Fitness.MayLeadWithoutSql(view.State, view.Self))) return null;
+        if (UnqueryableRules.End(view) is not { } end) return UnqueryableRules.Restart(view, "the promotion");
+        // A server that is only slow can still fetch the WAL that it lacks.
+        if (view.Server is ServerUnresponsive { LockedBy: null } && !HungServer.IsHung(view)
+            && CatchUpRules.Source(view.State)?.EndOfWal > (Lsn)end.Lsn) return null;
+        return StayOnTimeline(view, end.Timeline) ?? PromotionChecks.BeforeOrder(view, lease, end.Timeline) ?? PromoteWithoutSql(view, lease, end);
+    }
+
+    /// <summary>The synchronous standby names cannot be checked without SQL, so the promotion takes them along.</summary>
     private static Decision PromoteWithoutSql(NodeView view, LeaderLease lease, LocalWalEnd end)
     {
         Decision? first = SyncDecisions.PrepareSynchronous(view, lease);
         if (first is not null && first.Rule != NodeRule.LeaderSyncNames) return first;
-        return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}, although it does not accept connections yet",
+        return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}, although it cannot be queried",
             new RunAction(TimelineRules.Promotion(view.Observed, lease.Epoch, new(end.Timeline, end.Lsn)) with
-            { From = end.Timeline, BlocksCommits = first is not null }));
+            { From = end.Timeline, Names = first is not null ? SyncNames.Blocked : IsAlone(view) ? SyncNames.None : null }));
     }
+
+    /// <summary>Whether the log lets this member commit without a standby.</summary>
+    private static bool IsAlone(NodeView view) =>
+        view.State.Sync is { Standbys.IsEmpty: true } set && set.Leader == view.Self && !StrictRules.IsStrict(view.State);
 }

@@ -66,6 +66,10 @@ internal static class Why
     public static readonly Plain OtherCollations = new("election.behind-collations", "it has a collation mismatch, and the winner has none");
     public static readonly With<NodeName> OtherLibraries = new("election.collations",
         "it has other collation libraries than the primary, and {0} can take over with all its WAL");
+    public static readonly With<NodeName> OnlySource = new("election.source",
+        "it may not be promoted, and {0} can take over with all its WAL");
+    public static readonly Plain Unqueryable = new("election.behind-unqueryable", "its PostgreSQL cannot be queried, and the winner's can");
+    public static readonly Plain RejectsAgent = new("election.refuses-agent", "its PostgreSQL rejects the agent");
     public static readonly Plain EqualToWinner = new("election.behind-name", "tied with the winner, whose name sorts first");
     public static readonly With<NodeName> OpenToAnother = new("election.narrowed",
         "the first round of this election is reserved for {0}");

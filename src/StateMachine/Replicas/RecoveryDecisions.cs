@@ -11,7 +11,7 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Replicas;
 
-/// <summary>Handles a standby whose recovery cannot continue, or that does not accept SQL connections yet.</summary>
+/// <summary>Handles a standby whose recovery cannot continue.</summary>
 public static class RecoveryDecisions
 {
     internal static string WhyReplayWaits(StandbyServer standby) => $"WAL replay is paused because settings are lower than on the primary ({standby.LowLimits})";
@@ -36,8 +36,8 @@ public static class RecoveryDecisions
     /// <summary>Gives a standby its <c>restore_command</c> back before anything else is done. PostgreSQL 13 needs a restart for that.</summary>
     internal static Decision? ResumeArchive(NodeView view, NodeName? upstream)
     {
-        if (view.Server is not (StandbyServer or ServerStarting) || view.Server.Recovery.WithoutArchiveSinceMs is null || RestoreCommandRules.Suspends(view))
-            return null;
+        if (!(view.Server is StandbyServer || UnqueryableRules.Applies(view))
+            || view.Server.Recovery.WithoutArchiveSinceMs is null || RestoreCommandRules.Suspends(view)) return null;
         return RestoreCommandRules.CanReload(view.Observed) || RetryRules.TooSoon(view, ActionKind.Restart)
             ? Decision.Wait(NodeRule.RecoveryResumeArchive, "enabling restore_command again")
             : Decision.Do(NodeRule.FollowResumeArchive, "restarting PostgreSQL to enable restore_command again",
@@ -47,7 +47,7 @@ public static class RecoveryDecisions
     /// <summary>Whether to suspend or to resume <c>restore_command</c> by a reload; null if it stays as it is. A start decides by itself.</summary>
     internal static bool? DueSuspension(NodeView view) =>
         view.StateIsCurrent && view.Observed.Action is { Running: null, IsOutdated: false } && RestoreCommandRules.CanReload(view.Observed)
-        && view.Server is StandbyServer or PrimaryServer or ServerStarting { IsStopping: false }
+        && (view.Server is StandbyServer or PrimaryServer || UnqueryableRules.Applies(view))
         && RestoreCommandRules.Suspends(view) is var wanted && wanted != view.Server.Recovery.WithoutArchiveSinceMs.HasValue
             ? wanted
             : null;
@@ -56,13 +56,6 @@ public static class RecoveryDecisions
     internal static Decision? WhenRestoreHangs(NodeView view, NodeName? upstream) =>
         (view.State.Settings.Pause ? null : ResumeArchive(view, upstream)) ?? BypassArchive(view, upstream)
         ?? (RestoreCommandRules.Problem(view) is { } problem ? Decision.Wait(NodeRule.RecoveryRestoreHangs, problem.Message) : null);
-
-    /// <summary>
-    /// The end of WAL of a standby that is not open for SQL. It counts only if this agent started or configured the standby without an upstream: then nothing
-    /// that a primary could acknowledge arrives after the files were read.
-    /// </summary>
-    internal static LocalWalEnd? EndWithoutSql(NodeView view) =>
-        view is { IsDetached: true, Server: ServerStarting { IsStopping: false, Recovery.End: { } end } } ? end : null;
 
     /// <summary>PostgreSQL reads <c>recovery_target_timeline</c> only when it starts, and every start selects it from the recorded timeline.</summary>
     internal static Decision? RestartForTimeline(NodeView view, Promotion latest, StandbyServer standby)

@@ -17,9 +17,6 @@ namespace Patroni.Raft.StateMachine.Replicas;
 /// <summary>Starts a replica and keeps it following the leader.</summary>
 internal static class ReplicaDecisions
 {
-    /// <summary>For so long a replica must refuse its agent before that is worth a restart; it is asked every second.</summary>
-    private const long LongRefusalMs = 5_000;
-
     internal static Decision WhenFollowing(NodeView view)
     {
         LeaderLease lease = view.State.Lease!;
@@ -57,7 +54,8 @@ internal static class ReplicaDecisions
             ServerStopped => Start(view, led),
             StandbyServer standby => KeepFollowing(view, led, standby),
             _ when ServerFacts.RunsAsPrimary(view.Server) => Decision.Do(NodeRule.FenceNoLease, "killing PostgreSQL (automatic fencing): it runs as a primary, but this member holds no lease", new Fence()),
-            ServerRefusing refusing => FollowUnasked(view, led, refusing),
+            ServerRefusing or ServerUnresponsive when UnqueryableRules.StopToFollow(view, led) is { } stop => stop,
+            ServerRefusing refusing => Decision.Wait(NodeRule.FollowRefused, refusing.Reason),
             ServerStarting starting when view.Data is PresentData { IsStandby: true } data && WhenStuck(view, led, starting, data) is { } decision => decision,
             ServerUnresponsive when HungServer.IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, HungServer.Hung(view, "restart this member")),
             _ => AwaitStart(view),
@@ -82,16 +80,6 @@ internal static class ReplicaDecisions
         return Decision.Do(NodeRule.FollowClone, $"cloning from {source}{(over is null ? "" : ", over the existing files")}",
             new RunAction(over ?? ReplicaSources.Clone(view, led, source)));
     }
-
-    /// <summary>
-    /// A replica that cannot be asked goes on with whom it follows. After a promotion it would follow nobody for as long as it refuses: a restart needs no
-    /// login, and what a stopped replica has is read from its files. One connection that broke is no reason for that: who was just adopted follows already.
-    /// </summary>
-    internal static Decision FollowUnasked(NodeView view, Led led, ServerRefusing refusing) =>
-        view.Observed.Directory.FollowMark?.IsFor(led.Promotion) == true || view.State.Settings.Pause || view.NowMs - refusing.SinceMs < LongRefusalMs
-        || RetryRules.TooSoon(view, ActionKind.Stop)
-            ? Decision.Wait(NodeRule.FollowRefused, refusing.Reason)
-            : Decision.Do(NodeRule.FollowRefusedRestart, $"{refusing.Reason}; restarting PostgreSQL to follow {led.Lease.Holder}", new RunAction(new StopAction(false)));
 
     /// <summary>
     /// A standby lets nobody in before it has replayed all WAL that its data need, and what pg_rewind copied needs what its source had written by the end.

@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Stalls;
@@ -74,6 +75,8 @@ public static class LimitRules
         // A restore_command that hangs may ignore the signal of a clean stop too.
         if (action is RestartAction { WithoutArchive: true }) return new(RestoreCommandRules.OutageMs);
         if (PlannedStops.Current(view.Observed, view.Memory) is { StoodStill: true }) return new(HungMs, totalMs);
+        // A standby that has been silent for ttl gets no further time to stand still, and a kill loses none of its WAL.
+        if (view.Server is ServerUnresponsive && HungServer.IsHung(view) && UnqueryableRules.NeedsRestart(view)) return new(HungMs);
         if (IsFailover(view)) return new(ShortestStopMs(view), totalMs);
         bool isPatient = view.State.Settings.PrimaryStallTimeoutMs == 0 || (Follows(view) && view.Server is StandbyServer);
         return new(isPatient ? PatienceMs(view) : Math.Max(StallLimits.TimeoutMs(view.State.Settings), ShortestStopMs(view)), totalMs);

@@ -39,8 +39,9 @@ internal static class StandbyLeaderDecisions
         {
             ServerStopped => StartStandbyLeader(view, lease, led),
             StandbyServer standby => KeepStandbyLeader(view, led, standby),
-            ServerStarting { Recovery.IsIdle: true } when view.IsDetached && MayFollowRemote(view) && !view.State.Settings.Pause
-                && !RetryRules.TooSoon(view, ActionKind.Stop) =>
+            // Only the remote primary's WAL can release a replayed lock.
+            ServerStarting or ServerUnresponsive when UnqueryableRules.WhyStuck(view) is not null && view.IsDetached
+                && MayFollowRemote(view) && !view.State.Settings.Pause && !RetryRules.TooSoon(view, ActionKind.Stop) =>
                 Decision.Do(NodeRule.FollowStuck, "PostgreSQL needs more WAL before it accepts connections; restarting PostgreSQL to follow the remote primary",
                     new RunAction(new StopAction(false))),
             ServerStarting starting when LeaderDecisions.IsOverdue(view, starting.SinceMs) =>

@@ -37,7 +37,8 @@ internal static class StandbyReplicaDecisions
         {
             ServerStopped => StartInStandbyCluster(view, led),
             StandbyServer standby => KeepInStandbyCluster(view, led, standby),
-            ServerRefusing refusing => ReplicaDecisions.FollowUnasked(view, led, refusing),
+            ServerRefusing or ServerUnresponsive when UnqueryableRules.StopToFollow(view, led) is { } stop => stop,
+            ServerRefusing refusing => Decision.Wait(NodeRule.FollowRefused, refusing.Reason),
             ServerStarting starting
                 when (starting.Recovery.IsIdle || view.NowMs - starting.SinceMs >= PartedWal.LongStartMs)
                     && view.Observed.Directory.FollowMark?.IsFor(led.Promotion) != true

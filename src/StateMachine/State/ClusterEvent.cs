@@ -180,7 +180,8 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
 
     /// <summary>The best candidate, if the winner was elected as its substitute.</summary>
     [JsonIgnore]
-    internal NodeName? Replaced => Candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations)?.Node;
+    internal NodeName? Replaced =>
+        Candidates.FirstOrDefault(static verdict => verdict.Rule == VerdictRule.Collations || verdict.Rule == VerdictRule.Source)?.Node;
 
     /// <summary>Whether the winner checks its WAL files before its promotion. Left out if it does not.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]

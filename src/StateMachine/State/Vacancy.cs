@@ -57,7 +57,7 @@ public sealed record Vacancy(
 /// <param name="Incarnation">The life of its data directory.</param>
 /// <param name="Timeline">Its timeline.</param>
 /// <param name="EndOfWal">Proven end of its local WAL.</param>
-/// <param name="ReplayLsn">What <see cref="Commands.StandForElection.ReplayLsn"/> said; kept, so that every program makes the same state of an old entry.</param>
+/// <param name="ReplayLsn">How far it had replayed; 0/0 if PostgreSQL could not be queried.</param>
 /// <param name="FailoverPriority">Its <c>failover_priority</c>; 0 or less never wins.</param>
 /// <param name="History">Its timeline history: every earlier timeline and where it was left, oldest first, bounded to the newest.</param>
 /// <param name="Index">Log index of the stand.</param>
@@ -83,6 +83,9 @@ public sealed record Stand(
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool HasNoLaterWal { get; init; }
+
+    /// <summary>Whether PostgreSQL could not be queried, so that the position comes from the WAL files.</summary>
+    internal bool IsFromFiles => !ReplayLsn.IsValid;
 
     /// <summary>Its history, up to the end of its WAL.</summary>
     internal TimelineHistory Timelines => TimelineHistory.Truncated(Timeline, History) with { End = EndOfWal };

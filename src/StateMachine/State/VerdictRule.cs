@@ -47,6 +47,10 @@ public readonly record struct VerdictRule(string Id)
     public static readonly VerdictRule Maintenance = new("election.maintenance");
     /// <summary>It has other collation libraries than the primary, and another member can lead with its WAL.</summary>
     public static readonly VerdictRule Collations = new("election.collations");
+    /// <summary>It may not be promoted, and another member can lead with its WAL.</summary>
+    public static readonly VerdictRule Source = new("election.source");
+    /// <summary>Its PostgreSQL rejects the agent.</summary>
+    public static readonly VerdictRule RejectsAgent = new("election.refuses-agent");
 
     /// <summary>The id.</summary>
     public override string ToString() => Id;

@@ -2,6 +2,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -16,10 +17,9 @@ internal static class ConnectionAnswers
     /// </summary>
     public static ConnectionCheck? Pending(NodeView view) =>
         view is { StateIsCurrent: true, Data: PresentData data } && !view.Verdict.Has(DataFinding.Reverted)
-        && (view.Server is StandbyServer || view is { Server: ServerStopped, IsBusy: false })
         && view.State.Members.GetValueOrDefault(view.Self)?.Connection is { IsOpen: true } check
         && check.Incarnation == data.Incarnation
-        && (data.WalEnd is not null || HasStreamed(view, check))
+        && (HasStreamed(view, check) || (data.WalEnd is not null && KnowsEnd(view)))
             ? check
             : null;
 
@@ -38,7 +38,14 @@ internal static class ConnectionAnswers
             end.Lsn >= check.Confirmed.Lsn && hasTimeline ? ConnectionAnswer.Has : ConnectionAnswer.Lacks);
     }
 
-    private static bool HasStreamed(NodeView view, ConnectionCheck check) =>
-        view.Server is StandbyServer { IsStreaming: true, Upstream: { } upstream } standby && upstream == view.State.Leader
-        && standby.Timeline == check.Confirmed.Timeline && view.Report.ReceiveLsn >= check.Confirmed.Lsn;
+    private static bool KnowsEnd(NodeView view) =>
+        view.Server is StandbyServer || (!view.IsBusy && (view.Server is ServerStopped || UnqueryableRules.End(view) is not null));
+
+    private static bool HasStreamed(NodeView view, ConnectionCheck check) => view.Server is StandbyServer standby
+        ? standby is { IsStreaming: true, Upstream: { } upstream } && upstream == view.State.Leader
+            && standby.Timeline == check.Confirmed.Timeline && view.Report.ReceiveLsn >= check.Confirmed.Lsn
+        // Without SQL, the upstream is known only if this agent has set it.
+        : view is { State.Leadership: Led led, Memory.Replication.Upstream: { IsBeingSet: false } known }
+            && known.Name == led.Lease.Holder && view.Observed.Directory.FollowMark?.IsFor(led.Promotion) == true
+            && led.Promotion.Timeline == check.Confirmed.Timeline && view.Server.Recovery.Streamed >= check.Confirmed.Lsn;
 }

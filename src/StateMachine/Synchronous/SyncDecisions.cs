@@ -28,7 +28,8 @@ internal static class SyncDecisions
         }
         if (SyncKeeper.NamesBeforePromotion(view) is not { } wanted) return null;
         // Availability comes first where the mode is not strict. Without a set no names were prepared, and to prove them takes checkpoints.
-        bool goesAlone = sync.Leader is null || view.Memory.Sync.Failure.Length > 0 || view.Memory.Sync.BeforeAlone?.Epoch == lease.Epoch;
+        bool goesAlone = sync.Leader is null || view.Memory.Sync.Failure.Length > 0 || view.Server is ServerRefusing
+            || view.Memory.Sync.BeforeAlone?.Epoch == lease.Epoch;
         if (!wanted.IsBlocked || (!StrictRules.IsStrict(view.State) && goesAlone))
         {
             // A wider set that was proposed to give leadership away may be on its way still: the next version rules it out.

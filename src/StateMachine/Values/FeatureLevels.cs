@@ -147,4 +147,10 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which logs and snapshots store the typed <see cref="State.MemberReport"/>.</summary>
     public const int TypedReportLevel = 11;
+
+    /// <summary>
+    /// The feature level from which a candidate that cannot be queried ranks last among equals, and a substitute
+    /// replaces a member that has the needed WAL but may not lead.
+    /// </summary>
+    public const int FileAnswerLevel = 11;
 }

@@ -9,6 +9,8 @@ internal sealed class HostLossCases(ProductionCluster production, ChaosNode prim
     private readonly ChaosCluster cluster = production.Cluster;
     private readonly ChaosNode standby = production.Cluster.DataNodes.First(node => node != primary);
 
+    public ImpairedStandbyCases Impaired => new(production, primary);
+
     /// <summary>The standbys stop first, and the primary stops while they leave the synchronous set.</summary>
     public async Task AllHostsShutDownAsync()
     {

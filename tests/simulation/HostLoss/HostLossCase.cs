@@ -41,6 +41,9 @@ internal sealed record HostLossCase(int Members, Work Work, int? Step = null, in
     public static HostLossCase[] Undisturbed { get; } =
         [.. from members in (int[])[3, 2, 5] from work in Enum.GetValues<Work>() select new HostLossCase(members, work)];
 
+    /// <summary>The fault of a standby that takes the place of the planned work; otherwise null.</summary>
+    public ImpairedCase? Impaired { get; init; }
+
     /// <summary>A join and a removal need one more host.</summary>
     public int DataNodes => Members + (Work is Work.Join or Work.Removal ? 1 : 0);
 
@@ -54,5 +57,6 @@ internal sealed record HostLossCase(int Members, Work Work, int? Step = null, in
         return work with { Step = rng.Between(0, 40), Victim = rng.Between(0, work.DataNodes + work.Witnesses - 1) };
     }
 
-    public override string ToString() => $"{Members}/{Work}{(Step is null ? "" : $"/{Step}/{Victim}")}";
+    public override string ToString() =>
+        Impaired is not null ? $"{Members}/{Impaired}" : $"{Members}/{Work}{(Step is null ? "" : $"/{Step}/{Victim}")}";
 }

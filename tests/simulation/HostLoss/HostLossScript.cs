@@ -54,6 +54,11 @@ internal sealed class HostLossScript
         {
             (hasBegun, entries) = (true, world.Log.Entries.Count);
             oracle.Look();
+            if (plan.Impaired is { } impaired)
+            {
+                new ImpairedLoss(world, oracle, impaired, () => IsJudged = true).Begin();
+                return;
+            }
             work.Begin(plan.Work);
             AfterEvent();
         }

@@ -57,7 +57,7 @@ public sealed class CatchUpTests
 
         // Without a catch-up the winner has no upstream, and a restart would only delay the promotion.
         NodeView plain = Winner(static stand => stand, strict: "false").WithServer(view.Server);
-        Assert.Empty(NodeDecisions.Decide(plain).Effects);
+        Assert.DoesNotContain(new RunAction(new RestartAction(null, null)), NodeDecisions.Decide(plain.WithIsDetached(true)).Effects);
     }
 
     [Fact]

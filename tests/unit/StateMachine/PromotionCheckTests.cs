@@ -122,6 +122,8 @@ public sealed class PromotionCheckTests
     public void A_recovery_target_is_given_up_only_if_no_other_member_can_win(ulong otherEnd, string? winner, string rule)
     {
         TestCluster cluster = Vacant(Quorum, otherIsSynchronous: true);
+        cluster.Accept(new TouchMember(B,
+            cluster.State.Members[B].Report with { Findings = ProblemList.Of(new MemberProblem(ProblemCodes.RecoveryTarget, "held")) }));
         cluster.Accept(Proposed(TestCluster.Marked(cluster.View(B, Held))));
         cluster.Accept(cluster.Stand("c", otherEnd));
         Assert.Equal(TestCluster.Name(winner), cluster.State.Leader);

@@ -31,6 +31,7 @@ public sealed class SubstituteTests
         cluster.Accept(new TouchMember(node, cluster.State.Members[node].Report with
         {
             ReplicationState = node == A ? ReplicationState.None : ReplicationState.Streaming,
+            ReceiveLsn = new(1000),
             Libraries = version is null ? [] : [new(library, version)],
         }));
 

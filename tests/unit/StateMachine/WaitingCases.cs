@@ -57,7 +57,7 @@ internal static class WaitingCases
         ["leader.await-standbys"] = (5, "leader.restart-in-place", Leader(Stopped).WithUnheardStandbys((B, Now))),
         ["leader.catch-up"] = (3, "leader.catch-up",
             TestCluster.Holding(View(B, Streaming with { Upstream = new("c") }, [Strict, ElectBehind])).Did(ActionKind.Follow)),
-        ["leader.refused as a winner"] = (10, "leader.start-timeout", Winner(Refusing)),
+        ["leader.refused as a winner"] = (10, "leader.start-timeout", Winner(Refusing with { Role = PostgresRole.Primary })),
         ["leader.refused as a winner in a standby cluster"] = (10, "leader.start-timeout", StandbyWinner(Refusing)),
         ["leader.starting"] = (300, "leader.start-timeout", Leader(Starting)),
         ["leader.starting and hung"] = (10, "leader.unresponsive", Leader(Hung)),
