@@ -19,6 +19,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     private const int MostFailures = 4;
     private int busy, failures;
     private long pausedUntilMs, endedMs, lastServerStart;
+    private AdvancePace pace;
     private volatile string lastingProblem = "";
 
     /// <summary>What has failed in at least two runs in a row; empty when nothing has.</summary>
@@ -42,6 +43,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
         ImmutableArray<SlotDuty> duties = plan.RemoveAll(
             duty => duty.Step == SlotStep.Keep || KeepsFeeds != duty is { Step: SlotStep.Create or SlotStep.Advance or SlotStep.Mark, Feed: not null });
         if (duties.IsEmpty) lastingProblem = "";
+        if (BootClock.NowMs < pace.NextMs) duties = duties.RemoveAll(static duty => duty.Step == SlotStep.Advance);
         if (duties.IsEmpty || Interlocked.Exchange(ref busy, 1) == 1) return;
         if (serverStart != lastServerStart) (lastServerStart, failures, pausedUntilMs) = (serverStart, 0, 0);
         // What a run did is seen only by a look that began after it.
@@ -93,17 +95,22 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
             : LocalServer.Of(settings, limit);
 
     /// <summary>A logical slot belongs to a database, and is made and moved in it.</summary>
-    private static async Task<SlotChanges> KeepFeedsAsync(PostgresSettings settings, ImmutableArray<SlotDuty> duties, CancellationToken cancellation)
+    private async Task<SlotChanges> KeepFeedsAsync(PostgresSettings settings, ImmutableArray<SlotDuty> duties, CancellationToken cancellation)
     {
         SlotChanges all = new([], []);
+        long decodedMs = 0;
         foreach (SlotDuty duty in duties)
         {
-            await using LocalServer server = ServerFor([duty], settings with { Database = duty.Feed!.Database }, null);
+            await using LocalServer server = duty.Step == SlotStep.Advance
+                ? LocalServer.ForVisit(settings, duty.Feed!.Database, null)
+                : LocalServer.Of(settings with { Database = duty.Feed!.Database }, null);
             SlotChanges made = await (duty.Step == SlotStep.Mark
                 ? Slots.MarkAsync(settings, duty, cancellation)
                 : Slots.CarryOutAsync(server, server, [duty], cancellation));
             all = new([.. all.Done, .. made.Done], [.. all.Problems, .. made.Problems]);
+            if (duty.Step == SlotStep.Advance) decodedMs += made.WorkMs;
         }
+        if (decodedMs > 0) pace = AdvancePace.After(decodedMs, BootClock.NowMs);
         return all;
     }
 

@@ -119,7 +119,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     {
         Begin("searching for missing relation files");
         return RelationFiles.CheckAsync(
-            database => LocalServer.Of(settings with { Database = database }, FileCheckLimit), settings.Database, cancellation);
+            database => LocalServer.ForVisit(settings, database, FileCheckLimit), settings.Database, cancellation);
     }
 
     /// <summary>A recovery to a time needs a later commit, which an idle cluster would lack.</summary>

@@ -108,11 +108,13 @@ public sealed class CollationScanner
             .Union(byAge.Where(name => visits[name].Failures > 0).Take(RepeatedVisits))];
     }
 
-    // A session in a template delays CREATE DATABASE. A login that waits for a locked catalog would outlive its timeout.
+    // A session in a template delays CREATE DATABASE. A login would wait for a locked catalog, or for a copy of its database.
     private static string DatabasesSql(int majorVersion) => $"""
         SELECT {CatalogNames.Bytes("datname::text")},
           {(majorVersion >= 15 ? "datcollversion, pg_database_collation_actual_version(oid)" : "'', ''")},
-          (NOT datistemplate AND oid NOT IN (SELECT database FROM pg_locks WHERE relation < 16384 AND mode = 'AccessExclusiveLock'))::text,
+          (NOT datistemplate AND oid NOT IN (
+            SELECT coalesce(objid, database) FROM pg_locks WHERE (relation < 16384 AND mode = 'AccessExclusiveLock')
+              OR (locktype = 'object' AND classid = 'pg_database'::regclass AND mode IN ('ShareLock', 'AccessExclusiveLock'))))::text,
           {majorVersion switch { < 15 => "'', ''", < 17 => "datlocprovider::text, daticulocale", _ => "datlocprovider::text, datlocale" }}
         FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname
         """;
@@ -127,7 +129,7 @@ public sealed class CollationScanner
     {
         try
         {
-            await using LocalServer server = LocalServer.ForPolling(settings, StatementLimit);
+            await using LocalServer server = LocalServer.ForVisit(settings, settings.Database, StatementLimit);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
             limit.CancelAfter(AnswerLimit);

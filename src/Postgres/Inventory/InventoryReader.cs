@@ -38,7 +38,7 @@ public static class InventoryReader
     /// <summary>Reads the agent's server, or returns the cause of the failure. No further database is opened after the limit.</summary>
     public static Task<(InstanceInventory? Inventory, string? Problem)> ReadAsync(
         PostgresSettings settings, TimeSpan databasesLimit, CancellationToken cancellation) =>
-        ReadAsync(database => LocalServer.Of(settings with { Database = database }, StatementLimit), settings.Database, databasesLimit, cancellation);
+        ReadAsync(database => LocalServer.ForVisit(settings, database, StatementLimit), settings.Database, databasesLimit, cancellation);
 
     /// <summary>The same for a server that has no agent yet.</summary>
     public static Task<(InstanceInventory? Inventory, string? Problem)> ReadAsync(

@@ -47,7 +47,7 @@ public sealed record UnloggedSurvey(IReadOnlyList<string> Tables, IReadOnlyList<
     {
         try
         {
-            await using LocalServer server = LocalServer.ForPolling(settings, Limit);
+            await using LocalServer server = LocalServer.ForVisit(settings, settings.Database, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(limit);
             return await InventoryReader.RowsAsync(connection, sql, limit);
         }

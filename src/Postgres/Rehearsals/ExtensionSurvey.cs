@@ -41,7 +41,7 @@ public sealed class ExtensionSurvey
         try
         {
             using QueryTimeout timeout = new(Limit, cancellation);
-            await using LocalServer server = LocalServer.ForPolling(settings with { Database = database }, Limit);
+            await using LocalServer server = LocalServer.ForVisit(settings, database, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             List<string[]> rows = await InventoryReader.RowsAsync(connection, "SELECT extname::text FROM pg_extension", timeout.Token);
             databases[database] = (BootClock.NowMs, [.. rows.Select(static row => row[0])]);

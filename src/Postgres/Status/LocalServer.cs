@@ -26,12 +26,15 @@ public sealed class LocalServer : IAsyncDisposable
         (this.address, this.user, this.database, this.ofSession) = (address, user, database, ofSession);
 
     /// <summary>With the password: never for a log or another process.</summary>
-    internal string ConnectionString => Describe(address(), user, database, ofSession());
+    internal string ConnectionString => Describe(address(), user, ofSession());
 
     /// <summary>The error of the last login, if a repetition without preloaded libraries has succeeded.</summary>
     internal PostgresException? LibraryError { get; private set; }
 
     private bool SkipsBrokenLibraries { get; init; }
+
+    /// <summary>The data directory, if the logins are visits that <see cref="AbandonedLogins"/> bounds; otherwise null.</summary>
+    private string? Visited { get; init; }
 
     /// <summary>
     /// The local instance as superuser, by socket or TCP as configured. A broken preloaded library does not lock the
@@ -52,6 +55,12 @@ public sealed class LocalServer : IAsyncDisposable
         new(() => RunningAddress(settings, settings.Superuser), settings.Superuser, settings.Database,
             () => SessionOptions.OfSuperuser(settings.DataDir, statementTimeout) + " -c pgaudit.log=none")
         { SkipsBrokenLibraries = true };
+
+    /// <summary>The same for a check in any database, which may be locked for a long time.</summary>
+    public static LocalServer ForVisit(PostgresSettings settings, string database, TimeSpan? statementTimeout) =>
+        new(() => RunningAddress(settings, settings.Superuser), settings.Superuser, database,
+            ForPolling(settings, statementTimeout).ofSession)
+        { SkipsBrokenLibraries = true, Visited = settings.DataDir };
 
     /// <summary>The same for a login that others will have, too.</summary>
     /// <param name="settings">Instance.</param>
@@ -96,7 +105,7 @@ public sealed class LocalServer : IAsyncDisposable
     private static LocalServer At(Func<PostgresAddress> address, Credentials user, string database, Func<string?> ofSession) =>
         new(address, user, database, ofSession);
 
-    private static string Describe(PostgresAddress address, Credentials user, string database, string? ofSession)
+    private string Describe(PostgresAddress address, Credentials user, string? ofSession)
     {
         NpgsqlConnectionStringBuilder options = new()
         {
@@ -110,7 +119,7 @@ public sealed class LocalServer : IAsyncDisposable
             ApplicationName = "Patroni.Raft",
             // One connection of ours, opened and dropped when we say so: a pool would keep broken ones and hide reconnects.
             Pooling = false,
-            Timeout = QueryTimeout.LoginSeconds,
+            Timeout = Visited is null ? QueryTimeout.LoginSeconds : 0,
             CommandTimeout = 0,
             // A cancelled command drops the connection at once instead of waiting for the server's answer to a cancel request.
             CancellationTimeout = -1,
@@ -132,7 +141,9 @@ public sealed class LocalServer : IAsyncDisposable
 
     /// <summary>Opens a connection; the caller disposes it.</summary>
     public ValueTask<NpgsqlConnection> OpenAsync(CancellationToken cancellation) =>
-        new(LoginAsync((text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, cancellation), cancellation));
+        new(LoginAsync(
+            (text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, Visited is null ? cancellation : default),
+            cancellation));
 
     /// <summary>Opens a connection, and then starts the limit of its queries.</summary>
     [OverloadResolutionPriority(-1)]
@@ -189,19 +200,21 @@ public sealed class LocalServer : IAsyncDisposable
     private async Task<T> LoginAsync<T>(string? session, LibpqLogin.Attempt<T> attempt, CancellationToken cancellation)
         where T : IAsyncDisposable
     {
+        if (Visited is not null) AbandonedLogins.ThrowIfWaiting(Visited, database);
         PostgresAddress server = address();
         Task<T> login = PasswordChoice.LoginAsync(server, user,
-            password => HostLookup.LoginAsync(Describe(server, user with { Password = password }, database, session), user.Options, attempt, cancellation));
+            password => HostLookup.LoginAsync(Describe(server, user with { Password = password }, session), user.Options, attempt, cancellation));
         try
         {
             await ((Task)login.WaitAsync(HostCheckAfter, cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             // Npgsql has one limit for the connection and the login, but a lost host should not cost the time of a slow login.
             if (!login.IsCompleted && await Task.WhenAny(login, IsSilentAsync(server, cancellation)) is Task<bool> silent && await silent)
                 throw new NpgsqlException("The host does not answer", new TimeoutException());
-            return await login.WaitAsync(cancellation);
+            return await login.WaitAsync(Visited is null ? Timeout.InfiniteTimeSpan : QueryTimeout.Login, cancellation);
         }
         catch
         {
+            if (Visited is not null) AbandonedLogins.Add(Visited, database, login);
             _ = login.ContinueWith(static late => late.Result.DisposeAsync().AsTask(),
                 CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion, TaskScheduler.Default);
             throw;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using Npgsql;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
@@ -10,7 +11,11 @@ namespace Patroni.Raft.Postgres.Status;
 /// <summary>What became of duties about slots.</summary>
 /// <param name="Done">Those that were carried out.</param>
 /// <param name="Problems">What did not work, one sentence each.</param>
-public sealed record SlotChanges(ImmutableArray<SlotDuty> Done, ImmutableArray<string> Problems);
+public sealed record SlotChanges(ImmutableArray<SlotDuty> Done, ImmutableArray<string> Problems)
+{
+    /// <summary>How long the statements took, without the login, in milliseconds.</summary>
+    public long WorkMs { get; init; }
+}
 
 /// <summary>Replication slots, by which nodes keep the WAL that others still need. What is done about them is decided by <see cref="SlotPlan"/>.</summary>
 public static class Slots
@@ -34,9 +39,11 @@ public static class Slots
         var done = ImmutableArray.CreateBuilder<SlotDuty>();
         var problems = ImmutableArray.CreateBuilder<string>();
         if (duties.All(static duty => duty.Step == SlotStep.Keep)) return new([], []);
+        var work = new Stopwatch();
         try
         {
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            work.Start();
             // First what is missing: a keeper that was left may be there for it, and who frees a slot makes another.
             foreach (SlotDuty duty in duties.OrderBy(static duty => duty.Name == SlotPlan.Keeper ? 2 : duty.Step == SlotStep.Free ? 1 : 0))
             {
@@ -64,7 +71,7 @@ public static class Slots
         {
             problems.Add(ErrorText.Of(e));
         }
-        return new(done.ToImmutable(), problems.ToImmutable());
+        return new(done.ToImmutable(), problems.ToImmutable()) { WorkMs = work.ElapsedMilliseconds };
     }
 
     internal static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellation)

@@ -21,6 +21,7 @@ internal sealed class StatusSession : IAsyncDisposable
     private readonly SlowReading<ImmutableArray<string>> fileErrors = new([]), notWaiting = new([]), connections = new([], seconds: 15);
     private readonly SlowReading<OpenTransactions> transactions = new(OpenTransactions.None);
     private readonly SlowReading<ArchiverStatus?> archiver = new(null);
+    private (string Digest, ImmutableArray<string> Errors) ident = ("", []);
 
     private static readonly string Connections = $"""
         SELECT {CatalogNames.Bytes("unnest(ARRAY[count(*)::text, current_setting('max_connections')])")}
@@ -115,7 +116,7 @@ internal sealed class StatusSession : IAsyncDisposable
             Replication = replication.ToImmutable(),
             Slots = slots.ToImmutable(),
             PendingRestart = pending.ToImmutable(),
-            FileErrors = await fileErrors.GetAsync(() => ReadTextsAsync(FileErrors(connection.PostgreSqlVersion.Major), cancellation)),
+            FileErrors = await fileErrors.GetAsync(() => ReadFileErrorsAsync(cancellation)),
             Transactions = main.InRecovery ? OpenTransactions.None : await transactions.GetAsync(() => ReadTransactionsAsync(cancellation)),
             NotWaiting = main is { InRecovery: false, SynchronousStandbyNames.Length: > 0 }
                 ? await notWaiting.GetAsync(() => ReadTextsAsync(NotWaiting, cancellation))
@@ -139,6 +140,18 @@ internal sealed class StatusSession : IAsyncDisposable
                 pending.Replace(setting, setting with { NewValue = parts[2] });
             else if (setting.NewValue is null) pending.Remove(setting);
         }
+    }
+
+    /// <summary>
+    /// PostgreSQL 15 leaks the regular expressions of pg_ident.conf whenever its view is read, so that happens only after a
+    /// change of the file. Later versions have no leak, and the file can include others there.
+    /// </summary>
+    internal async Task<ImmutableArray<string>> ReadFileErrorsAsync(CancellationToken cancellation)
+    {
+        int major = connection.PostgreSqlVersion.Major;
+        string digest = major == 15 ? string.Concat(await ReadTextsAsync(IdentDigest, cancellation)) : "";
+        if (major > 15 || digest != ident.Digest) ident = (digest, await ReadTextsAsync(IdentErrors(major), cancellation));
+        return [.. await ReadTextsAsync(FileErrors(major), cancellation), .. ident.Errors];
     }
 
     /// <summary>The one column, of bytes, of a question about the server's files, which it parses for that.</summary>
@@ -234,18 +247,25 @@ internal sealed class StatusSession : IAsyncDisposable
           ', and would not start with it') AS text, -2 AS number
         FROM pg_catalog.pg_hba_file_rules h WHERE {Exists("hba_file")} AND {IsUnreadable}
         UNION ALL
-        {(major >= 15 ? $"""
-            SELECT pg_catalog.concat({FileOf("i", "ident_file", "pg_ident.conf", major)}, ' line ', i.line_number, ': ', i.error,
-              ', and would know no map at all after a restart'), -1
-            FROM pg_catalog.pg_ident_file_mappings i WHERE {Exists("ident_file")} AND i.error IS NOT NULL
-            UNION ALL
-            """ : "")}
         SELECT pg_catalog.concat_ws(' ', coalesce(f.name || ' = ' || pg_catalog.quote_literal(f.setting), 'the text'),
           'in ' || f.sourcefile, 'line ' || f.sourceline::text) || ': ' || f.error, f.seqno
         FROM pg_catalog.pg_file_settings f
         WHERE f.error IS NOT NULL AND f.error NOT LIKE '%cannot be changed without restarting the server'
           AND (SELECT s.pending_restart FROM pg_catalog.pg_settings s WHERE pg_catalog.lower(s.name) = pg_catalog.lower(f.name)) IS NOT TRUE
         ) e ORDER BY e.number
+        """;
+
+    private static string IdentErrors(int major) => $"""
+        SELECT {CatalogNames.Bytes("e.text")} FROM (
+          SELECT pg_catalog.concat({FileOf("i", "ident_file", "pg_ident.conf", major)}, ' line ', i.line_number, ': ', i.error,
+            ', and would know no map at all after a restart') AS text
+          FROM pg_catalog.pg_ident_file_mappings i WHERE {Exists("ident_file")} AND i.error IS NOT NULL
+        ) e
+        """;
+
+    private static readonly string IdentDigest = $"""
+        SELECT {CatalogNames.Bytes("encode(sha256(pg_read_binary_file(current_setting('ident_file'))), 'hex')")}
+        WHERE {Exists("ident_file")}
         """;
 
     /// <summary>

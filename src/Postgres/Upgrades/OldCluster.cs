@@ -85,6 +85,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             UNION SELECT 'locks', count(*)::text FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p') AND relpersistence <> 't'
             UNION SELECT 'objects', count(*)::text FROM pg_largeobject_metadata
             UNION SELECT 'bytes', sum(pg_total_relation_size(oid))::text FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'
+                AND (NOT relisshared OR current_database() = 'template1')
             """, cancellation))
         {
             ILookup<string, string> facts = rows.ToLookup(static row => row[0], static row => row[1]);
@@ -116,7 +117,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     {
         try
         {
-            await using LocalServer server = LocalServer.Of(settings, QueryLimit);
+            await using LocalServer server = LocalServer.ForVisit(settings, settings.Database, QueryLimit);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             return await InventoryReader.RowsAsync(connection, sql, cancellation);
         }

@@ -22,9 +22,9 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
     /// <exception cref="IOException">pg_upgrade would fail.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        await CheckLockTableAsync(cancellation);
+        int jobs = await CountDumpJobsAsync(cancellation);
         Directory.CreateDirectory(dumps, UpgradeLayout.OwnerOnly);
-        await DumpAsync(cancellation);
+        await DumpAsync(jobs, cancellation);
         RelocateTablespaces();
         // The path of a socket is limited to about 100 bytes.
         DirectoryInfo sockets = Directory.CreateTempSubdirectory("pru-");
@@ -45,11 +45,15 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
         if (!hasStopped) throw UpgradeServers.NotStopped(layout.Staged);
     }
 
+    /// <summary>How many dumps may run at once, so that they share at most half of the lock table.</summary>
+    internal static int DumpJobs(long capacity, long locksEach, int most) =>
+        (int)Math.Clamp(capacity / 2 / Math.Max(locksEach, 1), 1, most);
+
     /// <summary>
-    /// A full lock table fails the transactions of clients. The table grows beyond NLOCKENTS (lock.c) into spare shared memory,
-    /// so the limit is generous: a schema that pg_upgrade can dump must pass.
+    /// A full lock table fails the transactions of clients. A single dump may use all of NLOCKENTS (lock.c), because the
+    /// table grows further into spare shared memory.
     /// </summary>
-    private async Task CheckLockTableAsync(CancellationToken cancellation)
+    private async Task<int> CountDumpJobsAsync(CancellationToken cancellation)
     {
         long[] figures = [.. (await OldCluster.QueryAsync(layout.Old, $"""
             SELECT current_setting('{EnforcedParameters.MaxLocks}'),
@@ -57,13 +61,13 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
             WHERE name IN ('max_connections', 'max_prepared_transactions', 'autovacuum_max_workers', 'max_worker_processes', 'max_wal_senders')
             """, cancellation))[0].Select(static text => long.Parse(text, CultureInfo.InvariantCulture))];
         (long each, long slots, long needed) = (figures[0], figures[1], cluster.DumpLocks.DefaultIfEmpty().Max());
-        if (needed <= 2 * each * slots) return;
+        if (needed <= each * slots) return DumpJobs(each * slots, needed, PgUpgrade.Jobs);
         throw new IOException($"the dump of the schema needs {needed} locks, but the lock table is sized for {each * slots}. "
             + $"Run 'patroni-raft edit-config {layout.Old.Scope} --pg {EnforcedParameters.MaxLocks}={each + (needed / slots)}' "
             + $"and 'patroni-raft restart {layout.Old.Scope} --rolling --pending', and run the check again");
     }
 
-    private async Task DumpAsync(CancellationToken cancellation)
+    private async Task DumpAsync(int jobs, CancellationToken cancellation)
     {
         PostgresAddress address = LocalServer.RunningAddress(layout.Old, layout.Old.Superuser);
         using var login = new ToolLogin(layout.Old, cluster.InstallUser);
@@ -72,7 +76,7 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
             "--binary-upgrade", "--quote-all-identifiers", "--no-sync", "--lock-wait-timeout=60000"];
         string[] content = to >= 18 ? ["--no-data", "--sequence-data", "--statistics"] : ["--schema-only"];
         await RunAsync("pg_dumpall", [.. common, "--globals-only", $"--file={dumps}/globals"], login.Environment, "cannot dump the roles", cancellation);
-        await EachAsync(cluster.Databases, (database, stop) => RunAsync("pg_dump", [.. common, .. content, "--format=custom", $"--file={DumpOf(database)}",
+        await EachAsync(cluster.Databases, jobs, (database, stop) => RunAsync("pg_dump", [.. common, .. content, "--format=custom", $"--file={DumpOf(database)}",
             $"--dbname=dbname={Conninfo.Quote(database)}"], login.Environment,
             $"cannot dump the schema of the database {database}. Try again while no session changes or locks its tables", stop), cancellation);
     }
@@ -85,7 +89,7 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
             session, $"PostgreSQL {to} cannot restore the roles. Change the role, and run the check again", cancellation);
         // The other restores connect to template1, which this one replaces.
         await RestoreOneAsync("template1", cancellation);
-        await EachAsync(cluster.Databases.Except(["template1"]), RestoreOneAsync, cancellation);
+        await EachAsync(cluster.Databases.Except(["template1"]), PgUpgrade.Jobs, RestoreOneAsync, cancellation);
 
         Task RestoreOneAsync(string database, CancellationToken cancellation) => RunAsync("pg_restore",
             [.. common, "--create", "--exit-on-error", $"--dbname={(database == "template1" ? "postgres" : "template1")}",
@@ -108,8 +112,9 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
 
     private string DumpOf(string database) => Path.Combine(dumps, $"{cluster.Databases.IndexOf(database)}.dump");
 
-    private static Task EachAsync(IEnumerable<string> databases, Func<string, CancellationToken, Task> work, CancellationToken cancellation) =>
-        Parallel.ForEachAsync(databases, new ParallelOptions { MaxDegreeOfParallelism = PgUpgrade.Jobs, CancellationToken = cancellation },
+    private static Task EachAsync(
+        IEnumerable<string> databases, int jobs, Func<string, CancellationToken, Task> work, CancellationToken cancellation) =>
+        Parallel.ForEachAsync(databases, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = cancellation },
             (database, stop) => new(work(database, stop)));
 
     private async Task RunAsync(string program, string[] arguments, Dictionary<string, string> environment, string failure, CancellationToken cancellation)

@@ -89,8 +89,8 @@ public static class CollationRules
         if (facts is not { UnreadDatabases: [var first, ..] unread }) return [];
         string others = unread.Length > 1 ? $" and {unread.Length - 1} more" : "";
         return [new(ProblemCodes.Collation, $"the agent cannot read the collations of the database {first}{others}; "
-            + "unless this member reports a broken database, make sure that pg_hba admits the superuser from this host "
-            + "to every database")];
+            + "unless that database is locked or reported as broken, make sure that pg_hba admits the superuser from this "
+            + "host to every database")];
     }
 
     /// <summary>The value of <see cref="MemberReport.LibcVersion"/>.</summary>

@@ -1,0 +1,87 @@
+using System.Diagnostics;
+using Npgsql;
+using Patroni.Raft.Postgres.Inventory;
+using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.Postgres.Upgrades;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Postgres;
+
+/// <summary>The agent's checks take nothing from a database that its applications would miss.</summary>
+public sealed class CheckCostTests
+{
+    private const string WaitingLogins = "SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'object'";
+
+    [Fact]
+    public async Task Logins_to_locked_databases_do_not_pile_up()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("visited",
+            static settings => settings with { Parameters = settings.Parameters.SetItem("autovacuum", "off") });
+        string[] databases = [.. Enumerable.Range(0, AbandonedLogins.Most + 1).Select(static number => $"app{number}")];
+        foreach (string database in databases) await primary.SqlAsync($"CREATE DATABASE {database}");
+        // A rename holds the lock for which logins also wait during CREATE DATABASE ... TEMPLATE, and is easier to keep open.
+        await using NpgsqlConnection holder = await primary.ConnectAsync();
+        await using NpgsqlCommand take = new(
+            "BEGIN" + string.Concat(databases.Select(static name => $"; ALTER DATABASE {name} RENAME TO new_{name}")), holder);
+        await take.ExecuteNonQueryAsync();
+
+        Assert.NotNull(await new CollationScanner().ScanAsync(primary.Settings, (await primary.ControlAsync()).MajorVersion, default));
+        Assert.Equal(0L, await primary.SqlAsync(WaitingLogins));
+        for (int waiting = 1; waiting <= AbandonedLogins.Most; waiting++)
+        {
+            using var patience = new CancellationTokenSource();
+            Task abandoned = VisitAsync(primary, databases[waiting - 1], patience.Token);
+            await Wait.UntilAsync("the login to wait", async () => (long)(await primary.SqlAsync(WaitingLogins))! == waiting);
+            await patience.CancelAsync();
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => abandoned);
+            await Assert.ThrowsAsync<NpgsqlException>(() => VisitAsync(primary, databases[0], default));
+        }
+        await Assert.ThrowsAsync<NpgsqlException>(() => VisitAsync(primary, databases[^1], default));
+        Assert.Equal((long)AbandonedLogins.Most, await primary.SqlAsync(WaitingLogins));
+
+        await holder.CloseAsync();
+        await Wait.UntilAsync("a visit to succeed", async () => await Record.ExceptionAsync(() => VisitAsync(primary, databases[0], default)) is null);
+        await Wait.UntilAsync("the late sessions to end",
+            async () => await primary.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE datname LIKE 'app%'") is 0L);
+    }
+
+    private static async Task VisitAsync(TestInstance instance, string database, CancellationToken cancellation)
+    {
+        await using LocalServer server = LocalServer.ForVisit(instance.Settings, database, null);
+        await server.ScalarAsync("SELECT 1", cancellation);
+    }
+
+    /// <summary>PostgreSQL 15 leaks the regular expressions at each reading of the view.</summary>
+    [Fact]
+    public async Task The_backend_of_the_status_session_does_not_grow_with_regular_expressions_in_pg_ident()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("mapped");
+        await File.AppendAllLinesAsync(Path.Combine(primary.Settings.DataDir, "pg_ident.conf"),
+            Enumerable.Range(0, 300).Select(static number => $"map /^(\\w+)@domain{number}\\.example$ \\1"));
+        await using LocalServer server = LocalServer.ForPolling(primary.Settings, null);
+        await using StatusSession session = await StatusSession.OpenAsync(server, primary.Settings, QueryTimeout.Login);
+        async Task<long> BytesAfterAsync(int readings)
+        {
+            for (int i = 0; i < readings; i++) Assert.Empty(await session.ReadFileErrorsAsync(default));
+            using var backend = Process.GetProcessById(session.Backend);
+            return backend.PrivateMemorySize64;
+        }
+        long before = await BytesAfterAsync(2);
+        Assert.InRange(await BytesAfterAsync(20) - before, long.MinValue, 2 << 20);
+    }
+
+    [Theory]
+    [InlineData(20, 0)]
+    [InlineData(1_000, 19_000)]
+    [InlineData(30_000, 60_000)]
+    public void Slow_advances_of_logical_slots_get_a_bounded_pause(long workMs, long pauseMs) =>
+        Assert.Equal(pauseMs, AdvancePace.After(workMs, nowMs: 0).NextMs);
+
+    [Theory]
+    [InlineData(6_000, 1)]
+    [InlineData(1_900, 2)]
+    [InlineData(0, 8)]
+    public void Parallel_dumps_share_half_of_the_lock_table(long tables, int jobs) =>
+        Assert.Equal(jobs, SchemaRehearsal.DumpJobs(capacity: 7_744, tables, most: 8));
+}
