@@ -215,7 +215,7 @@ internal sealed class SimNode : SimHost
         bool reads = readsWal || (server is StandbyServer { IsStreaming: false, EndOfWal.IsValid: true }
             && Pg.Wal.Length - Pg.Replayed < 100);
         readsWal = false;
-        return reads && Pg.HasData && server is StandbyServer or ServerStopped or ServerStarting or { Recovery.End: not null }
+        return reads && Pg.HasData && server is not (PrimaryServer or ServerRemnants)
             ? server with { Recovery = server.Recovery with { Readable = Pg.ReadFiles() } }
             : server;
     }

@@ -284,6 +284,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                 && HistoryFile.Read(dataDir, timeline)?.History is { } own
                 ? TimelineHistory.Truncated(timeline, own.NewestForks())
                 : null,
+            CheckpointLsn = control is not null && control.CheckpointTimeline == control.Timeline ? control.CheckpointLocation : null,
         };
         refused = (postmaster, reader, view, now);
         return view;

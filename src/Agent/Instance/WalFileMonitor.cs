@@ -82,7 +82,7 @@ internal sealed class WalFileMonitor(LocalInstance instance)
     private ReadableWal? Read(Observation seen, Progress? earlier, CancellationToken cancellation)
     {
         if (seen is not { Data: PresentData data, Control: { } control }
-            || seen.Server is not (StandbyServer or ServerStopped or ServerStarting or { Recovery.End: not null })) return null;
+            || seen.Server is PrimaryServer or ServerRemnants) return null;
         WalPosition? from = seen.Server switch
         {
             StandbyServer standby => new(standby.Timeline, standby.ReplayLsn),

@@ -126,7 +126,7 @@ internal static class ElectionDecisions
             return mayLead ? "the member has become eligible for promotion"
                 : (view.Server as ServerRefusing)?.Reason ?? FencingDecisions.WhyUnprotected(view) ?? "nofailover is set";
         }
-        bool isStandby = view.Server is StandbyServer || UnqueryableRules.End(view)?.Lsn == stand.EndOfWal;
+        bool isStandby = view.Server is StandbyServer || FileAnswerDecisions.End(view)?.Lsn == stand.EndOfWal;
         return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation ? null : "PostgreSQL is no longer running as a standby";
     }
 

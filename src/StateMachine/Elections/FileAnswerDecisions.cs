@@ -16,8 +16,9 @@ internal static class FileAnswerDecisions
     /// <summary>The next step, or null while the member waits for PostgreSQL.</summary>
     public static Decision? Decide(NodeView view, Vacancy vacancy, int priority, DataContinuity continuity)
     {
-        if (UnqueryableRules.End(view) is { } end)
+        if (End(view) is { } end)
         {
+            if (LaterWalRules.WhyDeclines(view, end.Timeline, end.Lsn) is { } later) return ElectionDecisions.DeclineOnce(view, vacancy, later);
             var stand = new Stand(default, view.Self, ((PresentData)view.Data).Incarnation, end.Timeline, end.Lsn,
                 ReplayLsn: default, priority, end.History, 0)
             { Continuity = continuity, HasNoLaterWal = LaterWalRules.HasNoneElsewhere(view, end.Timeline) };
@@ -44,8 +45,12 @@ internal static class FileAnswerDecisions
         return vacancy.Declines.ContainsKey(view.Self) && !RetryRules.FailedHere(view, ActionKind.Restart)
             ? Decision.Do(NodeRule.ElectionWithdraw, "the leader election needs the WAL position of this member",
                 new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the member restarts to answer from its WAL files")))
-            : restart;
+            : FormerWalRules.BeforeRestart(view) ?? restart;
     }
+
+    /// <summary>The position to stand with, or null. It includes WAL that the member had before its restart.</summary>
+    public static LocalWalEnd? End(NodeView view) =>
+        UnqueryableRules.End(view) is { } end ? end with { Lsn = FormerWalRules.EndOf(view, end.Timeline, end.Lsn) } : null;
 
     /// <summary>
     /// Whether a candidacy may have a priority above 0. A promotion releases a replayed lock, but does not repair a
@@ -54,7 +59,7 @@ internal static class FileAnswerDecisions
     public static bool MayLead(NodeView view, Vacancy vacancy, Stand stand)
     {
         if (view.Server is not ServerRefusing) return true;
-        if (!Fitness.MayLeadWithoutSql(view.State, view.Self)) return false;
+        if (!Fitness.MayLeadWithoutSql(view.State, view.Self) || AwaitsOthers(view, vacancy)) return false;
         Vacancy asSource = vacancy with
         {
             Stands = vacancy.Stands.SetItem(view.Self, stand with { FailoverPriority = 0 }),
@@ -62,6 +67,13 @@ internal static class FileAnswerDecisions
         };
         return ElectionRules.Judge(view.State, asSource).Winner is not { } other || vacancy.Barred.Contains(other.Node);
     }
+
+    /// <summary>A member that is still starting or replaying answers after <c>ttl</c> at the latest.</summary>
+    private static bool AwaitsOthers(NodeView view, Vacancy vacancy) =>
+        vacancy.Candidate != view.Self && view.State.Peers.Values.Any(peer =>
+            peer.Name != view.Self && peer.Name != vacancy.FormerHolder && NonVoterRules.TakesPartInElections(view.State, peer)
+            && view.State.Members.GetValueOrDefault(peer.Name) is { Presence: MemberPresence.Alive, Fence: null }
+            && !vacancy.Stands.ContainsKey(peer.Name) && !vacancy.Declines.ContainsKey(peer.Name));
 
     /// <summary>A standby that has been open may still serve readers, so it restarts only for an election without a winner.</summary>
     private static bool IsNeeded(NodeView view, Vacancy vacancy) =>

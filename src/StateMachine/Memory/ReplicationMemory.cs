@@ -116,7 +116,7 @@ public sealed record ReplicationMemory
         WalPosition? end = server switch
         {
             StandbyServer { EndOfWal.IsValid: true } standby => new(standby.Timeline, standby.EndOfWal),
-            ServerStopped when reading is { Wal: { Failure: null } wal } => new(wal.Timeline, wal.End),
+            not StandbyServer when reading is { Wal: { Failure: null } wal } => new(wal.Timeline, wal.End),
             _ => null,
         };
         bool isKept = Longest is { } known && known.Incarnation == data.Incarnation

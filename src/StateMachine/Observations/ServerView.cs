@@ -57,6 +57,9 @@ public sealed record ServerRefusing(PostgresRole Role, string SqlState, string P
     /// <summary>The history of a primary's timeline, from its files; null for a standby, and if they cannot be read.</summary>
     public TimelineHistory? History { get; init; }
 
+    /// <summary>The last checkpoint, if it is on the timeline of <see cref="History"/>; otherwise null.</summary>
+    public Lsn<CheckpointStart>? CheckpointLsn { get; init; }
+
     /// <summary>One sentence for the DBA.</summary>
     public string Reason => SqlState.Length > 0
         ? $"PostgreSQL is running but rejects the agent: {Problem} (SQLSTATE {SqlState})"

@@ -46,6 +46,8 @@ internal static class LeaderDecisions
             case ServerStarting starting when CrashRules.YieldsRecovery(view, starting):
                 return GiveUpStart(view,
                     $"crash recovery took more than {view.State.Settings.PrimaryRecoveryTimeoutMs / 1000d:0.#} s (primary_recovery_timeout)");
+            case ServerRefusing { History: { } own, CheckpointLsn: { } checkpoint } when !led.Checkpointed && own.Timeline == led.Promotion.Timeline:
+                return ReportCheckpoint(view, led, checkpoint);
             // It serves clients all the same: what its agent may not ask takes no working primary away from them.
             case ServerRefusing refusing:
                 return SwitchoverDecisions.SwitchAway(view) ?? Decision.Wait(NodeRule.LeaderRefused, $"{refusing.Reason}; this member stays primary as long as its lease is renewed");
@@ -58,8 +60,7 @@ internal static class LeaderDecisions
                 return RevertDecisions.AwaitStandbyMarks(view) ?? PromotionDecisions.ReportPromotion(view, led.Lease, primary);
             case PrimaryServer primary when !led.Checkpointed:
                 return primary.CheckpointTimeline == primary.Timeline
-                    ? Decision.Do(NodeRule.LeaderReportCheckpointed, "the first checkpoint after the promotion is complete",
-                        new Propose(new ReportCheckpointed(led.Lease.Epoch, view.Self, primary.CheckpointLsn)))
+                    ? ReportCheckpoint(view, led, primary.CheckpointLsn)
                     : SwitchoverDecisions.SwitchAway(view)
                         ?? Decision.Do(NodeRule.LeaderCheckpoint, "requesting a checkpoint so that other members can run pg_rewind against this primary", new RequestCheckpoint());
             case PrimaryServer:
@@ -75,6 +76,10 @@ internal static class LeaderDecisions
                     ?? Decision.Wait(NodeRule.LeaderStarting, $"waiting for PostgreSQL to {(view.Server is ServerUnresponsive ? "respond" : "start")}");
         }
     }
+
+    private static Decision ReportCheckpoint(NodeView view, Led led, Lsn<CheckpointStart> checkpoint) =>
+        Decision.Do(NodeRule.LeaderReportCheckpointed, "the first checkpoint after the promotion is complete",
+            new Propose(new ReportCheckpointed(led.Lease.Epoch, view.Self, checkpoint)));
 
     private static Decision WhenLedAndStopped(NodeView view, Led led)
     {

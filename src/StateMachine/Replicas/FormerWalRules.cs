@@ -15,9 +15,16 @@ internal static class FormerWalRules
 {
     /// <summary>The reading that comes before the start of a standby; null if none is needed.</summary>
     public static Decision? BeforeStart(NodeView view, NodeRule rule) =>
-        Applies(view) && view.Memory.Replication.Reading is null
-            ? Decision.Do(rule, "reading the WAL files before restore_command can replace them", new ReadWal())
+        Applies(view) && view.Memory.Replication.Reading is null ? Read(rule) : null;
+
+    /// <summary>The same before the restart of a standby that cannot be queried. An older reading may lack its last WAL.</summary>
+    public static Decision? BeforeRestart(NodeView view) =>
+        Applies(view) && !(view.Memory.Replication.Reading?.LookedMs > view.Observed.Raft.Timers.VacancyAtMs)
+            ? Read(NodeRule.ElectionReadWal)
             : null;
+
+    private static Decision Read(NodeRule rule) =>
+        Decision.Do(rule, "reading the WAL files before restore_command can replace them", new ReadWal());
 
     /// <summary>The position with which a member stands, given the end that PostgreSQL reports now.</summary>
     public static Lsn<ProvenEnd> EndOf(NodeView view, TimelineId timeline, Lsn<ProvenEnd> end) =>

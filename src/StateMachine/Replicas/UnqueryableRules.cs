@@ -55,11 +55,11 @@ internal static class UnqueryableRules
 
     /// <summary>
     /// The stop of a standby that does not follow the latest promotion yet, or null. The next start gives it the new
-    /// upstream.
+    /// upstream. In a pause, the agent only ends the disconnection that it has caused itself.
     /// </summary>
     public static Decision? StopToFollow(NodeView view, Led led) =>
         WhyStuck(view) is { } reason && view.Observed.Directory.FollowMark?.IsFor(led.Promotion) != true
-        && !view.State.Settings.Pause && !RetryRules.TooSoon(view, ActionKind.Stop)
+        && (!view.State.Settings.Pause || view.WasStartedDetached) && !RetryRules.TooSoon(view, ActionKind.Stop)
             ? Decision.Do(NodeRule.FollowRefusedRestart, $"{reason}; restarting PostgreSQL to follow {led.Lease.Holder}",
                 new RunAction(new StopAction(false)))
             : null;

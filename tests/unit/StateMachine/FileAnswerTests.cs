@@ -58,8 +58,7 @@ public sealed class FileAnswerTests
 
         // A reload does not remove a recovery target.
         Assert.IsType<RunAction>(EffectOf(view.WithIsDetached(true)));
-        ReplicationMemory restarted = view.Memory.Replication with { Upstream = new(null, false) { IsFromStart = true } };
-        cluster.Accept(Proposed(view with { Memory = view.Memory with { Replication = restarted } }));
+        cluster.Accept(Proposed(Restarted(view)));
         Assert.Equal(C, cluster.Lease.Holder);
     }
 
@@ -74,6 +73,53 @@ public sealed class FileAnswerTests
         cluster.Accept(cluster.Decline("b"));
         Assert.IsNotType<RunAction>(EffectOf(View(cluster, server)));
     }
+
+    [Fact]
+    public void Wal_from_before_the_restart_counts_because_the_archive_can_replace_it()
+    {
+        TestCluster cluster = Vacant();
+        cluster.Accept(cluster.Stand("c", 1000));
+        cluster.Close();
+        NodeView WithArchive(NodeView view) =>
+            view with { Observed = view.Observed with { Traits = view.Traits with { RestoresFromArchive = true } } };
+        NodeView view = WithArchive(View(cluster, "locked"));
+        Assert.IsType<ReadWal>(EffectOf(view));
+
+        NodeObservation read = view.Observed with
+        {
+            Server = view.Server with { Recovery = Idle with { Readable = new(new(1), new(2000), null) } },
+            Postgres = view.Observed.Postgres with { LookedMs = NowMs },
+        };
+        ReplicationMemory known = view.Memory.Replication.Observe(read, read.Server, null, null);
+        Assert.IsType<RunAction>(EffectOf(view with { Memory = view.Memory with { Replication = known } }));
+        known = known with { Upstream = new(null, false) { IsFromStart = true } };
+        var stand = Assert.IsType<StandForElection>(Proposed(view with { Memory = view.Memory with { Replication = known } }));
+        Assert.Equal(2000UL, stand.EndOfWal.Value);
+    }
+
+    [Theory]
+    [InlineData(false, 0)]
+    [InlineData(true, 1)]
+    public void Standby_that_rejects_its_agent_leads_only_after_the_others_have_answered(bool hasDeclined, int priority)
+    {
+        TestCluster cluster = TestCluster.Vacated("a", "b", "c");
+        if (hasDeclined) cluster.Accept(cluster.Decline("c"));
+        Assert.Equal(priority, Assert.IsType<StandForElection>(Proposed(Restarted(View(cluster, "refusing")))).FailoverPriority);
+    }
+
+    [Fact]
+    public void Standby_that_the_agent_has_disconnected_follows_the_winner_in_a_pause()
+    {
+        TestCluster cluster = TestCluster.Led("a", "b");
+        cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
+        Assert.Null(EffectOf(View(cluster, "locked")));
+        Assert.Equal(new RunAction(new StopAction(false)), EffectOf(Restarted(View(cluster, "locked"))));
+    }
+
+    private static NodeView Restarted(NodeView view) => view with
+    {
+        Memory = view.Memory with { Replication = view.Memory.Replication with { Upstream = new(null, false) { IsFromStart = true } } },
+    };
 
     [Fact]
     public void Election_waits_for_a_member_that_restarts()
