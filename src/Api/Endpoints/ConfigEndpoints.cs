@@ -28,14 +28,11 @@ internal static class ConfigEndpoints
 
     private static readonly byte[] SchemaBytes = SchemaDocument.Build();
 
-    public static Task Patch(HttpContext context, ApiContext api) =>
-        Change(context, api, static (json, version) => new PatchConfig(json, version));
+    public static Task Patch(HttpContext context, ApiContext api) => Change(context, api, isPatch: true);
 
-    public static Task Replace(HttpContext context, ApiContext api) =>
-        Change(context, api, static (json, version) => new ReplaceConfig(json, version));
+    public static Task Replace(HttpContext context, ApiContext api) => Change(context, api, isPatch: false);
 
-    public static Task Check(HttpContext context, ApiContext api) =>
-        Change(context, api, static (json, version) => new PatchConfig(json, version), isRehearsal: true);
+    public static Task Check(HttpContext context, ApiContext api) => Change(context, api, isPatch: true, isRehearsal: true);
 
     public static Task History(HttpContext context, ApiContext api) => Reply.Json(context, ConfigHistoryDocument.Build(api.View.State));
 
@@ -65,8 +62,7 @@ internal static class ConfigEndpoints
     /// <summary>
     /// Checks and proposes a change, or, as a rehearsal, answers what it would come to: by the same checks, on a copy of the state that is thrown away.
     /// </summary>
-    private static async Task Change(
-        HttpContext context, ApiContext api, Func<string, long, Command> commandOf, bool isRehearsal = false)
+    private static async Task Change(HttpContext context, ApiContext api, bool isPatch, bool isRehearsal = false)
     {
         if (isRehearsal) RequestRecord.Omit(context);
         JsonBody body = await RequestBody.ReadObjectAsync(context, optional: isRehearsal);
@@ -87,8 +83,8 @@ internal static class ConfigEndpoints
             await Reply.Text(context, 503, NotInitialized);
             return;
         }
-        string json = WithoutFalseSection(body.Text);
-        Command command = commandOf(json, expected);
+        string json = WithOneSpelling(WithoutFalseSection(body.Text), before, isPatch);
+        Command command = isPatch ? new PatchConfig(json, expected) : new ReplaceConfig(json, expected);
         (string? after, string? invalid) = await ConfigCheck.RunAsync(api, before, command, json, expected, context.RequestAborted);
         if (invalid is not null)
         {
@@ -122,6 +118,14 @@ internal static class ConfigEndpoints
             && written[Key] is SettingScalar { Kind: SettingScalarKind.Boolean } flag && SettingReader.Boolean(flag) == false
             ? SettingJson.Write(written.With(Key, new SettingNull()))
             : json;
+    }
+
+    private static string WithOneSpelling(string json, ClusterState before, bool isPatch)
+    {
+        if (SettingJson.ParseObject(json, []) is not { } written) return json;
+        SettingMap stored = before.Settings.Document;
+        SettingMap meant = isPatch ? ParameterSpelling.InPatch(written, stored) : ParameterSpelling.InDocument(written, stored);
+        return ReferenceEquals(meant, written) ? json : SettingJson.Write(meant);
     }
 
     private static (Outcome Outcome, ClusterState State) Rehearse(ClusterState before, Command command)

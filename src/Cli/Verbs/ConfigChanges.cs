@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -27,7 +28,7 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
     public SettingMap ApplyTo(SettingMap current, TextReader input)
     {
         current = Replace is null ? current : SettingMap.Empty.Merge(Read(Replace, input));
-        current = Apply is null ? current : current.Merge(Read(Apply, input));
+        current = Apply is null ? current : current.Merge(ParameterSpelling.InPatch(Read(Apply, input), current));
         foreach (var pair in Pairs)
         {
             var equals = pair.IndexOf('=');
@@ -38,7 +39,8 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
             }
 
             string[] path = [.. PathOf(pair[..equals].Trim())];
-            current = path.Length <= MaxDepth ? Set(current, path, value) : throw TooDeep();
+            if (path.Length > MaxDepth) throw TooDeep();
+            current = Spellings(current, path, value).Aggregate(current, (map, entry) => Set(map, [.. path[..^1], entry.Key], entry.Value));
         }
 
         return current;
@@ -62,6 +64,15 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
     // Names of parameters may hold dots (extensions' settings), so everything behind postgresql.parameters. is one name.
     private static IEnumerable<string> PathOf(string path) =>
         path.StartsWith("postgresql.parameters", StringComparison.Ordinal) ? path.Split('.', 3) : path.Split('.');
+
+    /// <summary>The entries that set one value. A parameter can be stored in another case.</summary>
+    private static ImmutableArray<SettingEntry> Spellings(SettingMap current, string[] path, SettingValue value)
+    {
+        SettingMap entry = SettingMap.Empty.With(path[^1], value);
+        if (path is not [var top, var section, _]) return entry.Entries;
+        SettingMap patch = ParameterSpelling.InPatch(SettingMap.Empty.With(top, SettingMap.Empty.With(section, entry)), current);
+        return patch.Section($"{top}.{section}").Entries;
+    }
 
     // Null removes; a map that becomes empty by that goes too, as in patronictl.
     private static SettingMap Set(SettingMap map, ReadOnlySpan<string> path, SettingValue value)

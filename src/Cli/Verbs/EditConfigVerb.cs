@@ -56,7 +56,8 @@ internal static class EditConfigVerb
             var changes = new ConfigChanges(parsed.GetValue(replace), parsed.GetValue(apply),
                 [.. parsed.GetValue(set) ?? [], .. (parsed.GetValue(pg) ?? []).Select(p => "postgresql.parameters." + p.TrimStart())]);
             using var editor = changes.IsEmpty && former is null ? new ConfigEditor(view.Scope) : null;
-            var after = ConfigChanges.Plain(editor is null ? changes.ApplyTo(former ?? before, terminal.Input) : await editor.EditAsync(before, stop));
+            var edited = editor is null ? changes.ApplyTo(former ?? before, terminal.Input) : await editor.EditAsync(before, stop);
+            var after = ParameterSpelling.InDocument(ConfigChanges.Plain(edited), before);
             var inEffect = await ReplacedLibraries.ShowInAsync(cluster.Api, view, before, after, stop);
             if (!Show(inEffect, after, parsed.GetValue(quiet), terminal))
             {

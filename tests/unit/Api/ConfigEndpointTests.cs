@@ -24,6 +24,25 @@ public sealed class ConfigEndpointTests
         Assert.Equal((200, text), await api.SendAsync("GET", "/config"));
     }
 
+    [Theory]
+    [InlineData("PATCH", """{"work_mem":"4MB"}""", """{"Work_Mem":"8MB"}""", """{"work_mem":"8MB"}""")]
+    [InlineData("PATCH", """{"TimeZone":"UTC"}""", """{"timezone":"CET"}""", """{"TimeZone":"CET"}""")]
+    [InlineData("PATCH", """{"work_mem":"4MB"}""", """{"WORK_MEM":null}""", "{}")]
+    [InlineData("PATCH", """{"work_mem":"4MB"}""", """{"Work_Mem":"8MB","work_mem":null}""", """{"work_mem":"8MB"}""")]
+    [InlineData("PATCH", """{"Work_Mem":"2MB","work_mem":"4MB"}""", """{"Work_Mem":"8MB"}""", """{"Work_Mem":"8MB"}""")]
+    [InlineData("PATCH", """{"Work_Mem":"2MB","work_mem":"4MB"}""", """{"work_mem":null}""", "{}")]
+    [InlineData("PATCH", "{}", """{"Max_Connections":60}""", """{"max_connections":60}""")]
+    [InlineData("PUT", """{"work_mem":"4MB"}""", """{"Work_Mem":"8MB","work_mem":"4MB"}""", """{"Work_Mem":"8MB"}""")]
+    [InlineData("PUT", """{"Work_Mem":"2MB","work_mem":"4MB"}""", """{"Work_Mem":"2MB","work_mem":"4MB"}""", """{"Work_Mem":"2MB","work_mem":"4MB"}""")]
+    public async Task Name_of_a_parameter_has_any_case(string method, string stored, string change, string expected)
+    {
+        static string Document(string parameters) => """{"postgresql":{"parameters":""" + parameters + "}}";
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        api.Node.Do(new ReplaceConfig(Document(stored), 0));
+        (int status, string text) = await api.SendAsync(method, "/config", Document(change));
+        Assert.Equal((200, Document(expected)), (status, text.Replace(" ", "", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public async Task False_stands_for_no_standby_cluster()
     {
