@@ -96,7 +96,7 @@ public sealed class ApiHost : IAsyncDisposable
         try
         {
             await app.StartAsync(cancellation);
-            _ = api.Trend.RunAsync(() => api.View.State, api.Options.Clock, api.Stopping);
+            _ = api.Trend.RunAsync(() => api.View.Snapshot, api.Options.Clock, api.Stopping);
             return new(app, api, certificates);
         }
         catch (Exception error)

@@ -9,5 +9,5 @@ public sealed record ConsoleEvent(long Id, long UnixMs, string Rule, string Sent
 /// <summary><c>GET /ui/trend</c>, oldest first.</summary>
 public sealed record TrendResponse(long EveryMs, IReadOnlyList<TrendSample> Samples);
 
-/// <summary>The leader's WAL position, and the replay lag of each reporting replica, in bytes.</summary>
+/// <summary>The leader's WAL position, and the replay lag of each reporting replica, in bytes. Unknown values are 0 and empty.</summary>
 public sealed record TrendSample(long UnixMs, ulong Lsn, IReadOnlyDictionary<string, long> Lag);

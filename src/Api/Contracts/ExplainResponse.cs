@@ -16,7 +16,14 @@ public sealed record ExplainResponse(
     [Doc("What the loss of each site would leave. Absent unless the nodes are in several sites.")] IReadOnlyList<SiteLossInfo>? Sites = null,
     [Doc("The voters that have no `site`, while others have one.")] IReadOnlyList<string>? WithoutSite = null,
     [Doc("What a leader outside of `preferred_site` waits for.")] string? SiteReturn = null,
-    [Doc("Present if a failover survives fewer failures than the Raft quorum.")] FailoverLimitInfo? FailoverLimit = null);
+    [Doc("Present if a failover survives fewer failures than the Raft quorum.")] FailoverLimitInfo? FailoverLimit = null,
+    [Doc("How an operator can replace the leader now.")] HandoverOfferInfo? Handover = null,
+    [Doc("For how long the node has known no Raft leader. Its view of the other members is that old.")] long? OutdatedMs = null);
+
+/// <summary>The change of the leader that an operator can request.</summary>
+public sealed record HandoverOfferInfo(
+    [Doc("`Switchover` or `Failover`. Absent if neither is possible.")] string? Kind = null,
+    [Doc("For a failover: the possible requests, with the smallest loss first.")] IReadOnlyList<NextStepInfo>? Choices = null);
 
 /// <summary>How many hosts can fail together.</summary>
 public sealed record FailoverLimitInfo(
@@ -40,7 +47,10 @@ public sealed record SituationInfo(
     ExpectedFailoverInfo? Failover = null,
     [Doc("The commands that end a wait for the operator, with the smallest loss first.")] IReadOnlyList<NextStepInfo>? NextSteps = null,
     [Doc("During an election: the members whose promotion would undo an accepted restore.")]
-    IReadOnlyList<UndoneRestoreInfo>? UndoneRestores = null);
+    IReadOnlyList<UndoneRestoreInfo>? UndoneRestores = null,
+    [Doc("`Healthy`, `Degraded`, or `Critical` if writes have stopped or may stop soon.")] string? Health = null,
+    [Doc("The sentences that follow the headline, such as whether a failover would lose commits.")] string? Outlook = null,
+    [Doc("The leader, if it is known to hold its lease now.")] string? Leader = null);
 
 /// <summary>An accepted restore that a failover would undo.</summary>
 public sealed record UndoneRestoreInfo(
@@ -49,11 +59,12 @@ public sealed record UndoneRestoreInfo(
 
 /// <summary>A command that leads to a primary.</summary>
 public sealed record NextStepInfo(
-    [Doc("`Failover`, `FailoverWithDataLoss`, `Resume` or `Unfence`.")] string Kind,
-    [Doc("The member that the command names.")] string? Member,
+    [Doc("`Failover`, `FailoverWithDataLoss`, `Resume`, `Unfence` or `ExpireLease`.")] string Kind,
     string Purpose,
     [Doc("The data that the command gives up. Empty if it gives up none.")] string Loss,
-    string Command);
+    string Command,
+    [Doc("The member that the command names.")] string? Member = null,
+    [Doc("The leader whose non-expiring lease the command revokes. Its PostgreSQL must be stopped.")] string? Revokes = null);
 
 /// <summary>The failover that follows unless the leader renews its lease.</summary>
 public sealed record ExpectedFailoverInfo([property: JsonIgnore(Condition = Never)] string? Candidate = null, long InMs = 0);
@@ -66,4 +77,5 @@ public sealed record TakeoverInfo(
     bool Synchronous = false,
     [property: JsonIgnore(Condition = Never)] long? Lag = null,
     [Doc("The code of the reason.")] string? Code = null,
-    [Doc("The bytes of WAL that the member has received and not yet replayed.")] long? ReplayLag = null);
+    [Doc("The bytes of WAL that the member has received and not yet replayed.")] long? ReplayLag = null,
+    [Doc("The member that it should stream from, if that is not the leader.")] string? Upstream = null);

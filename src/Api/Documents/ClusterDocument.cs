@@ -103,7 +103,9 @@ internal static class ClusterDocument
             || report.State is PostgresState.Running or PostgresState.Stopped or PostgresState.Crashed or PostgresState.StartFailed);
         bool isNonVoter = state.IsNonVoter(member.Name);
         bool hasDetails = report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside || isNonVoter;
-        Lag? LagOf(Lsn lsn) => member.Name == leader ? null : new(lsn.IsValid ? Lsn.Lag(lsn, leaderLsn) : null);
+        // A node that is cut off knows its own position, but not the leader's.
+        bool hasLag = !IsolatedView.AreOthersUnknown(snapshot);
+        Lag? LagOf(Lsn lsn) => member.Name == leader ? null : new(lsn.IsValid && hasLag ? Lsn.Lag(lsn, leaderLsn) : null);
         string? TextOf(Lsn lsn) => member.Name == leader ? null : lsn.IsValid ? lsn.ToString() : "unknown";
         return new(
             Name: member.Name.Value,

@@ -19,24 +19,20 @@ internal sealed class ExplainDocument(INode node)
 {
     private Told told = new([], []);
 
-    public ExplainResponse Build(StatusView view, DateTimeOffset time, long limit, bool withRequests)
+    public ExplainResponse Build(StatusView view, Trend trend, DateTimeOffset time, long limit, bool withRequests)
     {
         ClusterState state = view.State;
         long? leaseAgeMs = LeaseAgeMs(view.Origin);
-        Situation now = Situations.Of(state, state.Events, Voters(view), time.ToUnixTimeMilliseconds(), leaseAgeMs,
-            ProblemsDocument.Conditions(view.Snapshot));
-        // The advice for a lost quorum would create a second primary here.
-        if (view.Snapshot.Report.Findings.Find(ProblemCodes.Superseded) is { } left)
-            now = now with { Headline = $"{view.Snapshot.Self} has left its Raft group.", Reasons = [$"{left.Message}."], NextSteps = null };
+        Situation now = SituationOf(view, trend, time.ToUnixTimeMilliseconds(), leaseAgeMs);
+        HandoverOffer offer = HandoverOffer.Of(state, now);
         ImmutableArray<SiteVerdict> sites = SiteSurvival.Assess(state);
         return new(
             Now: new(now.Kind.ToString(), now.Headline, now.Reasons,
                 now.Failover is { } failover ? new(failover.Candidate?.Value, failover.InMs) : null,
-                now.NextSteps?.Select(static step => new NextStepInfo(step.Kind.ToString(), step.Member?.Value, step.Purpose, step.Loss, step.Command))
-                    .ToList(),
-                Omitted.IfEmpty(UndoneRestore.Of(state).Select(static undone => new UndoneRestoreInfo(undone.Candidate.Value, undone.Message)))),
-            Takeover: [.. state.Members.Values.Where(member => member.Name != state.Leader)
-                .Select(member => InfoOf(state, member, isLeaderLost: now.Failover is not null))],
+                now.NextSteps?.Select(InfoOf).ToList(),
+                Omitted.IfEmpty(UndoneRestore.Of(state).Select(static undone => new UndoneRestoreInfo(undone.Candidate.Value, undone.Message))),
+                now.Health.ToString(), Omitted.IfEmpty(now.Outlook), PresentLeader(view, now)?.Value),
+            Takeover: [.. state.Members.Values.Where(member => member.Name != state.Leader).Select(member => InfoOf(state, member, now))],
             Changes: [.. Stories(state.Events).Take((int)Math.Min(limit, int.MaxValue))
                 .Select(story => withRequests ? story : story with { Requests = null })
                 .Select(static story => JsonSerializer.SerializeToElement(story, StoryJson.Default.LeadershipStory))],
@@ -50,7 +46,34 @@ internal sealed class ExplainDocument(INode node)
                 ? $"{state.Leader} is not in preferred_site {state.Settings.Sites.Preferred}: "
                     + (AutomaticSwitchover.WhyNoReturn(state, time.ToUnixTimeMilliseconds()) ?? "the return follows after preferred_site_delay")
                 : null,
-            FailoverLimit: LimitOf(state));
+            FailoverLimit: LimitOf(state),
+            Handover: new(offer.Kind?.ToString(), Omitted.IfEmpty(offer.Choices.Select(InfoOf))),
+            OutdatedMs: IsolatedView.Applies(view.Snapshot) ? view.Snapshot.GroupSilentMs : null);
+    }
+
+    private Situation SituationOf(StatusView view, Trend trend, long unixMs, long? leaseAgeMs)
+    {
+        (NodeSnapshot snapshot, ClusterState state) = (view.Snapshot, view.State);
+        Situation now = Situations.Of(state, state.Events, Voters(view), unixMs, leaseAgeMs, new()
+        {
+            Conditions = ProblemsDocument.Conditions(snapshot),
+            // A node outside the topology is not asked for an acknowledgement, so it cannot tell.
+            MayBeFailsafe = snapshot.FailsafeIsActive || (!state.FailsafeTopology.IsEmpty && !state.FailsafeTopology.ContainsKey(snapshot.Self)),
+            // A replica whose position has moved reports within loop_wait.
+            EarlierLeaderLsn = trend.LeaderLsnAt(unixMs - 2 * state.Settings.LoopWaitMs),
+        });
+        // The advice for a lost quorum would create a second primary here.
+        return snapshot.Report.Findings.Find(ProblemCodes.Superseded) is { } left
+            ? new(now.Kind, $"{snapshot.Self} has left its Raft group", [$"{left.Message}."])
+            : now;
+    }
+
+    private static NodeName? PresentLeader(StatusView view, Situation now)
+    {
+        bool isHeld = now.Kind == SituationKind.NoQuorum
+            ? view.Snapshot.FailsafeIsActive
+            : now.Failover is null && StateReadings.LeaderReports(view.State);
+        return isHeld ? view.State.Leader : null;
     }
 
     private static FailoverLimitInfo? LimitOf(ClusterState state)
@@ -71,14 +94,21 @@ internal sealed class ExplainDocument(INode node)
     private long? LeaseAgeMs(NodeSnapshot snapshot) =>
         snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, node.NowMs - snapshot.LeaseAtMs) : null;
 
-    private static TakeoverInfo InfoOf(ClusterState state, Member member, bool isLeaderLost)
+    private static NextStepInfo InfoOf(NextStep step) =>
+        new(step.Kind.ToString(), step.Purpose, step.Loss, step.Command, step.Member?.Value, step.Revokes?.Value);
+
+    private static TakeoverInfo InfoOf(ClusterState state, Member member, Situation now)
     {
-        TakeoverObstacle? unfit = Succession.ObstacleOf(state, member, isLeaderLost);
+        bool hasQuorum = now.Kind != SituationKind.NoQuorum;
+        TakeoverObstacle? unfit = hasQuorum ? Succession.ObstacleOf(state, member, isLeaderLost: now.Failover is not null) : LostQuorum.Obstacle;
+        bool isKnown = hasQuorum && member.Presence == MemberPresence.Alive;
         Lsn position = member.Report.ReachedLsn;
+        NodeName leader = state.Leader ?? default, upstream = WalSources.Of(state, member.Name, member.Report.Tags.ReplicateFrom, leader);
         return new(member.Name.Value, Fit: unfit is null, Reason: unfit?.Reason, Code: unfit?.Code,
-            ReplayLag: Takeover.ReplayLag(member.Report),
+            ReplayLag: isKnown ? Takeover.ReplayLag(member.Report) : null,
             Synchronous: state.Settings.SynchronousMode != SynchronousMode.Off && state.Sync.Contains(member.Name, member.Report.Incarnation),
-            Lag: position.IsValid ? Lsn.Lag(position, StateReadings.LeaderLsn(state)) : null);
+            Lag: isKnown && position.IsValid ? Lsn.Lag(position, StateReadings.LeaderLsn(state)) : null,
+            Upstream: upstream == leader ? null : upstream.Value);
     }
 
     /// <summary>Nobody, while this node knows a leader of the Raft group: then there is a quorum, whoever is missing.</summary>

@@ -19,6 +19,10 @@ internal static class StateReadings
         return Lsn.Max(lease.KnownLsn, reported);
     }
 
+    /// <summary>Whether there is a leader, and its agent reports.</summary>
+    public static bool LeaderReports(ClusterState state) =>
+        state.Leader is { } leader && state.Members.GetValueOrDefault(leader) is { Presence: MemberPresence.Alive };
+
     /// <summary>
     /// Since when a member does not report, in Unix milliseconds: when its silence was recorded. Of one that is silent for longer than the history tells, the
     /// history's beginning. Null for one that reports.

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -19,12 +20,16 @@ internal sealed class Trend
     private readonly Queue<TrendSample> samples = new(Capacity);
 
     /// <summary>Takes samples until it is stopped.</summary>
-    public async Task RunAsync(Func<ClusterState> state, TimeProvider clock, CancellationToken cancellation)
+    public async Task RunAsync(Func<NodeSnapshot> snapshot, TimeProvider clock, CancellationToken cancellation)
     {
         using var timer = new PeriodicTimer(Interval);
         try
         {
-            do Take(state(), clock.GetUtcNow().ToUnixTimeMilliseconds());
+            do
+            {
+                NodeSnapshot now = snapshot();
+                Take(now.State, clock.GetUtcNow().ToUnixTimeMilliseconds(), IsolatedView.Applies(now));
+            }
             while (await timer.WaitForNextTickAsync(cancellation));
         }
         catch (OperationCanceledException)
@@ -33,18 +38,25 @@ internal sealed class Trend
         }
     }
 
-    /// <summary>Notes where everybody is.</summary>
-    public void Take(ClusterState state, long unixMs)
+    /// <summary>Adds a sample. It is empty without a quorum or a reporting leader, because the recorded positions are old then.</summary>
+    public void Take(ClusterState state, long unixMs, bool isIsolated = false)
     {
-        Lsn leader = StateReadings.LeaderLsn(state);
+        bool isKnown = !isIsolated && StateReadings.LeaderReports(state);
+        Lsn leader = isKnown ? StateReadings.LeaderLsn(state) : Lsn.Zero;
         var sample = new TrendSample(unixMs, leader.Value, state.Members.Values
-            .Where(member => member.Name != state.Leader && member.Presence == MemberPresence.Alive && member.Report.ReplayLsn.IsValid)
+            .Where(member => isKnown && member.Name != state.Leader && member.Presence == MemberPresence.Alive && member.Report.ReplayLsn.IsValid)
             .ToDictionary(static member => member.Name.Value, member => Lsn.Lag(member.Report.ReplayLsn, leader)));
         lock (gate)
         {
             if (samples.Count == Capacity) samples.Dequeue();
             samples.Enqueue(sample);
         }
+    }
+
+    /// <summary>The leader's position in the last sample up to a time in Unix milliseconds; 0/0 if it is unknown.</summary>
+    public Lsn LeaderLsnAt(long unixMs)
+    {
+        lock (gate) return new(samples.LastOrDefault(sample => sample.UnixMs <= unixMs)?.Lsn ?? 0);
     }
 
     /// <summary>The samples that are newer than a time in Unix milliseconds.</summary>

@@ -15,6 +15,6 @@ internal static class ExplainEndpoints
             return;
         }
         bool withRequests = limit > 0 && await api.Access.IsProvenAsync(context);
-        await Reply.Json(context, api.Explanation.Build(api.View, api.Options.Clock.GetUtcNow(), limit, withRequests));
+        await Reply.Json(context, api.Explanation.Build(api.View, api.Trend, api.Options.Clock.GetUtcNow(), limit, withRequests));
     }
 }

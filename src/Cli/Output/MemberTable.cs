@@ -1,6 +1,7 @@
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
 using static Patroni.Raft.Cli.Output.Cells;
 
@@ -42,8 +43,9 @@ public static class MemberTable
     /// <param name="colors">Whether the reader sees colors.</param>
     /// <param name="site">Only members of this site; null for all.</param>
     /// <param name="notes">If given, gets everything that Patroni does not print. JSON and YAML keep their keys.</param>
-    public static string Render(
-        ClusterView view, MemberFormat format, bool extended, bool colors = false, string? site = null, TextWriter? notes = null)
+    /// <param name="now">The situation to print below a framed table, or null.</param>
+    public static string Render(ClusterView view, MemberFormat format, bool extended, bool colors = false, string? site = null,
+        TextWriter? notes = null, Situation? now = null)
     {
         if (format is MemberFormat.Json or MemberFormat.Yaml) notes = null;
         notes?.Write(Notes(view) + Operation(view));
@@ -68,14 +70,15 @@ public static class MemberTable
             MemberFormat.Yaml => YamlText.Block(Objects(columns, rows)) + "\n",
             MemberFormat.Tsv =>
                 string.Concat(rows.Select(r => r.Select(v => Text(v, format)).ToArray()).Prepend(columns).Select(r => string.Join('\t', r) + "\n")),
-            _ => Framed(view, columns, rows, format, colors)
+            _ => Framed(view, columns, rows, format, colors) + (now is null ? "" : SituationText.BelowTable(now, colors))
                 + (notes is null ? Notes(view) + ServiceInfo(view.Document) + Operation(view) : ServiceInfo(view.Document)),
         };
     }
 
     /// <summary>The text for a terminal's standard output.</summary>
-    public static string Render(ClusterView view, Terminal terminal, MemberFormat format, bool extended = false, string? site = null) =>
-        Render(view, format, extended, terminal.HasColors, site, terminal.PrintsAsPatroni ? terminal.Error : null);
+    public static string Render(
+        ClusterView view, Terminal terminal, MemberFormat format, bool extended = false, string? site = null, Situation? now = null) =>
+        Render(view, format, extended, terminal.HasColors, site, terminal.PrintsAsPatroni ? terminal.Error : null, now);
 
     private static string Operation(ClusterView view) =>
         view.Document.Raft?.Operation is { } running ? $" {OperationText.Title(running)}: {OperationText.Progress(running)}\n"

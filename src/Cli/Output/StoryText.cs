@@ -14,7 +14,11 @@ public static class StoryText
     public static string Render(Explanation explanation)
     {
         var text = new StringBuilder();
-        if (explanation.Now is { } now) Section(text, "Now: " + now.Headline, now.Reasons.Select(static reason => "- " + reason));
+        if (explanation.Now is { } now)
+        {
+            IEnumerable<string> reasons = now.Reasons.Select(static reason => "- " + reason);
+            Section(text, "Now: " + now.Headline, now.Outlook.Length > 0 ? reasons.Prepend(now.Outlook) : reasons);
+        }
         foreach (LeadershipStory story in explanation.Changes)
         {
             if (text.Length > 0) text.Append('\n');
@@ -31,11 +35,18 @@ public static class StoryText
             [.. stories.Select(story => (IReadOnlyList<string>)[
                 story.Ago.ToString(CultureInfo.InvariantCulture), TimeText.Utc(Start(story)), story.Epoch?.ToString() ?? "",
                 story.Timeline.IsKnown ? story.Timeline.ToString() : "", story.From?.ToString() ?? "", story.To?.ToString() ?? "",
-                story.Phases.WithoutPrimaryMs is { } ms ? Seconds(ms) : "", story.Headline])]) + "\n";
+                story.Phases.WithoutPrimaryMs is { } ms ? Seconds(ms) : "", story.Headline + LossNote(story.Loss.Kind)])]) + "\n";
 
     /// <summary>The time of day in UTC, for lines under a heading that names the time zone.</summary>
     public static string TimeOfDay(long unixMs, string format = "HH:mm:ss.fff") =>
         DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(unixMs, 0, 253_402_300_799_999)).ToString(format, CultureInfo.InvariantCulture);
+
+    private static string LossNote(LossKind kind) => kind switch
+    {
+        LossKind.Known => "; data was lost",
+        LossKind.Possible => "; possible data loss",
+        _ => "",
+    };
 
     private static long Start(LeadershipStory story) => story.Steps.IsEmpty ? 0 : story.Steps[0].UnixMs;
 

@@ -79,20 +79,11 @@ internal static class ExplainVerb
         var state = ReplicatedState.Parse(await ReadAsync(cluster, survey, "/state", cancellation));
         // A node measures the age of the lease, because the clock of this machine may be wrong.
         var told = await cluster.Api.TryReadAsync<ExplainResponse>(survey.Best, "/explain?limit=0", cancellation);
-        Situation seen = Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), told?.LeaseAgeMs);
+        Situation seen = Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), told?.LeaseAgeMs,
+            new() { MayBeFailsafe = survey.Voters.Any(static voter => voter.Status?.FailsafePromise is not null) });
         // Only a node has the whole state, which the verdicts and the next steps need. Only this command has asked every voter.
-        if (seen.Kind == SituationKind.NoQuorum || told?.Now is not { } now || !Enum.TryParse(now.Kind, out SituationKind kind)
-            || kind == SituationKind.NoQuorum) return seen;
-        return new(kind, now.Headline ?? seen.Headline, [.. now.Reasons ?? []])
-        {
-            Failover = now.Failover is { } next ? new(next.Candidate is { } name ? new(name) : null, next.InMs) : null,
-            NextSteps = now.NextSteps?.Select(StepOf).OfType<NextStep>().ToImmutableArray(),
-        };
+        return seen.Kind != SituationKind.NoQuorum && SituationText.Read(told?.Now) is { Kind: not SituationKind.NoQuorum } now ? now : seen;
     }
-
-    /// <summary>Null for a kind of step that only a later version knows.</summary>
-    private static NextStep? StepOf(NextStepInfo step) =>
-        Enum.TryParse(step.Kind, out NextStepKind kind) ? new(kind, step.Member is { } name ? new(name) : null, step.Purpose, step.Loss) : null;
 
     private static Option<string> Format()
     {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Parsing;
@@ -72,8 +73,12 @@ internal static class ListVerbs
 
                 foreach (var warning in view.OtherConditions.Select(static condition => condition.Describe()).Where(warned.Add))
                     terminal.Error.WriteLine("Warning: " + warning);
+                // The output of patronictl and the formats for programs stay as they are.
+                bool isForPeople = format(parsed) is MemberFormat.Pretty or MemberFormat.Topology && !terminal.PrintsAsPatroni;
+                ExplainResponse? told =
+                    isForPeople ? await cluster.Api.TryReadAsync<ExplainResponse>(cluster.Api.Nodes[0], "/explain?limit=0", stop) : null;
                 return (timestamp(parsed) ? DateTime.Now.ToString("yyyy-MM-dd HH:mm:ss\n", CultureInfo.InvariantCulture) : "")
-                    + MemberTable.Render(view, terminal, format(parsed), extended(parsed), site(parsed));
+                    + MemberTable.Render(view, terminal, format(parsed), extended(parsed), site(parsed), SituationText.Read(told?.Now));
             }
         });
         return command;

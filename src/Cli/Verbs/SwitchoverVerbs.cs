@@ -133,6 +133,12 @@ internal static class SwitchoverVerbs
             terminal.Notes.WriteLine($"This failover will {chosen.Purpose}: {chosen.Loss}.");
         }
 
+        if (now?.NextSteps?.FirstOrDefault(static step => step.Revokes is not null) is { Revokes: var holder })
+        {
+            terminal.Error.WriteLine($"Warning: the failover waits for the lease of {holder}, which does not expire. "
+                + $"Make sure that PostgreSQL is stopped on {holder}, and run 'patroni-raft raft expire {holder}'.");
+        }
+
         if (now?.UndoneRestores?.FirstOrDefault(one => one.Member == wish.Candidate) is { } undone)
         {
             terminal.Error.WriteLine($"Warning: {undone.Message}");

@@ -27,8 +27,8 @@ internal sealed class ClusterWatcher(ClusterClient cluster)
         var view = await cluster.ReadAsync(cancellation);
         var answer = await ReadAsync("/state", cancellation);
         var state = ReplicatedState.Parse(answer.Body);
-        lease = LeaseSight.Of(state.Lease, lease, Environment.TickCount64);
         var explained = (await ReadAsync("/explain?limit=0", cancellation)).As<ExplainResponse>() ?? new();
+        lease = LeaseSight.Of(state.Lease, lease, Environment.TickCount64 - (explained.LeaseAgeMs ?? 0));
         var events = ReplicatedState.ParseEvents(
             (await ReadAsync(string.Create(CultureInfo.InvariantCulture, $"/events?limit={EventsShown}"), cancellation)).Body).Events;
         if (lags.IsEmpty || Environment.TickCount64 - lagsReadMs >= LagSample.IntervalSeconds * 1000)

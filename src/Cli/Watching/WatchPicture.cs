@@ -33,7 +33,9 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
     public string Draw(ClusterSight sight, string? trouble, long nowMs)
     {
         var quorum = QuorumSight.Of(sight);
-        List<string> lines = [.. Headline(sight, trouble, nowMs), "", Lease(sight.Lease, nowMs), Quorum(quorum), "", .. Members(sight), .. Notes(sight)];
+        List<string> lines = [.. Headline(sight, trouble), "",
+            trouble is null ? Lease(sight.Lease, nowMs) : "Lease    unknown", trouble is null ? Quorum(quorum) : "Quorum   unknown", "",
+            .. Members(sight), .. Notes(sight)];
         var bottom = ScreenText.Cut($"q: quit | data from {Name(sight)}", width);
         var free = size.Height - lines.Count - 1;
         if (free >= 3)
@@ -46,42 +48,21 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
         return string.Join('\n', size.Height > 1 ? lines.Append(Painted(bottom, Paint.Place)) : lines);
     }
 
-    private IEnumerable<string> Headline(ClusterSight sight, string? trouble, long nowMs)
+    private IEnumerable<string> Headline(ClusterSight sight, string? trouble)
     {
+        Situation now = SituationText.Read(sight.Now) ?? new(default, "the node did not report the leader", []);
         var (text, paint) = trouble is not null
             ? ($"This view is out of date. {trouble.Replace("\n  ", " ", StringComparison.Ordinal)}", Paint.Bad)
-            : Situation(sight, nowMs);
+            : (SituationText.Summary(now), SituationText.PaintOf(now));
         foreach (var line in ScreenText.Wrap($"{sight.View.Scope}: ", text, width)) yield return Painted(line, paint);
         if (trouble is not null) yield break;
-        var now = sight.Now;
-        var isLed = now.Kind == nameof(SituationKind.Led);
-        List<string> reasons = isLed ? [] : [.. (now.Reasons ?? []).Take(5)];
+        List<string> reasons = [.. SituationText.Steps(now)];
+        if (now.Kind != SituationKind.Led) reasons.AddRange([.. now.Reasons.Except(reasons).Take(5)]);
         if (sight.View.IsPaused) reasons.Insert(0, "the cluster is paused: automatic failover is disabled");
         if (sight.View.Document.Raft?.Operation is { } running) reasons.Add($"operation {running.Id} ({running.Kind}) is running: {OperationText.Progress(running)}");
         if (sight.View.Document.ScheduledSwitchover is { } planned)
             reasons.Add($"a switchover is scheduled for {ApiTime.Text(planned.At)}");
         foreach (var line in reasons.SelectMany(reason => ScreenText.Wrap("  - ", reason, width))) yield return line;
-    }
-
-    /// <summary>Who takes writes, and what would happen if that one died now.</summary>
-    private static (string Text, Paint Paint) Situation(ClusterSight sight, long nowMs)
-    {
-        var now = sight.Now;
-        if (now.Kind != nameof(SituationKind.Led) || now.Failover is not null || sight.State.Leader is not { } leader)
-        {
-            return (now.Headline ?? "The node did not report the leader", Paint.Bad);
-        }
-
-        if (sight.Lease is { IsUnbounded: false } lease && lease.LeftMs(nowMs) < lease.TtlMs * LateShare)
-        {
-            return ($"{leader} is not renewing its lease. A failover starts when the lease expires", Paint.Bad);
-        }
-
-        var role = sight.View.All.Any(static member => member.Role == "standby_leader") ? "standby leader" : "primary";
-        var fit = (sight.Explained.Takeover ?? []).Where(static one => one.Fit).Select(static one => one.Name).ToList();
-        return fit.Count == 0
-            ? ($"{leader} is {role}; no member can take over", Paint.Notice)
-            : ($"{leader} is {role}; {string.Join(" and ", fit)} can take over", Paint.Good);
     }
 
     private string Lease(LeaseSight? lease, long nowMs)

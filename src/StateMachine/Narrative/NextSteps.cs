@@ -18,6 +18,8 @@ public enum NextStepKind
     Resume,
     /// <summary><c>unfence</c>.</summary>
     Unfence,
+    /// <summary><c>raft expire</c>.</summary>
+    ExpireLease,
 }
 
 /// <summary>One command that leads to a primary.</summary>
@@ -27,17 +29,24 @@ public enum NextStepKind
 /// <param name="Loss">The data that the command gives up; empty if it gives up none.</param>
 public sealed record NextStep(NextStepKind Kind, NodeName? Member, string Purpose, string Loss)
 {
+    /// <summary>The leader whose non-expiring lease the command revokes, or null. Its PostgreSQL must be stopped.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public NodeName? Revokes { get; init; }
+
     /// <summary>The command line.</summary>
-    public string Command => "patroni-raft " + Kind switch
-    {
-        NextStepKind.Failover => $"failover --candidate {Member}",
-        NextStepKind.FailoverWithDataLoss => $"failover --candidate {Member} --accept-data-loss",
-        NextStepKind.Resume => "resume",
-        _ => $"unfence {Member}",
-    };
+    public string Command => (Revokes is null || Kind == NextStepKind.ExpireLease ? "" : $"patroni-raft raft expire {Revokes} && ")
+        + "patroni-raft " + Kind switch
+        {
+            NextStepKind.Failover => $"failover --candidate {Member}",
+            NextStepKind.FailoverWithDataLoss => $"failover --candidate {Member} --accept-data-loss",
+            NextStepKind.Resume => "resume",
+            NextStepKind.ExpireLease => $"raft expire {Member}",
+            _ => $"unfence {Member}",
+        };
 
     /// <summary>The step as a sentence that ends with the command.</summary>
-    public string Describe() => $"to {Purpose}{(Loss.Length > 0 ? $" ({Loss})" : "")}, run: {Command}";
+    public string Describe() => $"to {Purpose}{(Loss.Length > 0 ? $" ({Loss})" : "")}, "
+        + $"{(Revokes is null ? "" : $"make sure that PostgreSQL is stopped on {Revokes}, and ")}run: {Command}";
 }
 
 /// <summary>Finds the operator's next steps by putting each possible request to the rules of the election.</summary>
@@ -48,21 +57,65 @@ public static class NextSteps
     {
         if (state.Restored is null)
         {
-            if (state.Vacancy is not { } vacancy) return [];
+            if (state.Vacancy is not { } vacancy) return WhileLed(state);
             if (state.Settings.Pause) return [new(NextStepKind.Resume, null, "allow an automatic failover", "")];
             if (!HasNoWinner(state, vacancy)) return [];
         }
-        Member[] alive = [.. state.Members.Values.Where(static member => member.Presence == MemberPresence.Alive)];
         return
         [
-            .. alive.Where(static member => member.Fence is not null)
+            .. state.Members.Values.Where(static member => member is { Presence: MemberPresence.Alive, Fence: not null })
                 .Select(static member => new NextStep(NextStepKind.Unfence, member.Name, $"let {member.Name} become a candidate", "")),
-            .. alive.Where(member => MayBeOffered(state, member)).Select(member => CandidacyOf(state, member))
-                .OrderBy(stand => stand.Node == state.Restored?.Name)
-                .ThenByDescending(stand => (Lsn)Lineages.SharedEnd(state, stand)).ThenByDescending(static stand => stand.FailoverPriority)
-                .Select(stand => FailoverTo(state, stand)).OfType<NextStep>(),
+            .. WinningFailovers(state),
         ];
     }
+
+    /// <summary>The ways to replace the leader now, with the smallest loss first, also if the cluster would elect one by itself.</summary>
+    internal static ImmutableArray<NextStep> Replacements(ClusterState state)
+    {
+        if (state.Restored is not null) return [.. WinningFailovers(state)];
+        NodeName? lost = LeaderOutage.LostHolder(state);
+        // Without a pause, the election follows at once.
+        if (lost is not null && !state.Settings.Pause)
+        {
+            const string Loss = "commits that no replica has received are lost";
+            return [new(NextStepKind.ExpireLease, lost, "start a leader election", Loss) { Revokes = lost }];
+        }
+        // A request makes the running replicas answer, so their reports stand in for the answers that are missing.
+        Vacancy vacancy = Takeover.ExpectedVacancy(state);
+        IEnumerable<KeyValuePair<NodeName, Stand>> expected =
+            from member in state.Members.Values
+            where member is { Presence: MemberPresence.Alive, Report: { State: PostgresState.Running, Role: PostgresRole.Replica } }
+                && member.Name != state.Leader && !vacancy.Declines.ContainsKey(member.Name)
+            select KeyValuePair.Create(member.Name, CandidacyOf(state, member));
+        ClusterState answered = state with { Leadership = new Vacant(vacancy with { Stands = vacancy.Stands.SetItems(expected) }) };
+        return
+        [
+            .. from step in WinningFailovers(answered)
+               where step.Member != state.Leader && (lost is not null
+                   || IsAccepted(state, state.Members[step.Member!.Value], step.Kind == NextStepKind.FailoverWithDataLoss))
+               select step with { Revokes = lost },
+        ];
+    }
+
+    /// <summary>A lease that does not expire waits for an operator. So does a stopped primary during a pause.</summary>
+    private static ImmutableArray<NextStep> WhileLed(ClusterState state)
+    {
+        if (LeaderOutage.LostHolder(state) is not null) return Replacements(state);
+        return LeaderOutage.StaysStopped(state)
+            ? [new(NextStepKind.Resume, null, $"let the agent start PostgreSQL on {state.Leader}", ""), .. Replacements(state)]
+            : [];
+    }
+
+    private static IEnumerable<NextStep> WinningFailovers(ClusterState state) => state.Members.Values
+        .Where(member => member.Presence == MemberPresence.Alive && MayBeOffered(state, member))
+        .Select(member => CandidacyOf(state, member))
+        .OrderBy(stand => stand.Node == state.Restored?.Name)
+        .ThenByDescending(stand => (Lsn)Lineages.SharedEnd(state, stand)).ThenByDescending(static stand => stand.FailoverPriority)
+        .Select(stand => FailoverTo(state, stand)).OfType<NextStep>();
+
+    private static bool IsAccepted(ClusterState state, Member member, bool acceptsDataLoss) =>
+        Takeover.Judge(Takeover.WithFailoverTo(state, member.Name, acceptsDataLoss), member, TakeoverPurpose.ManualFailover)
+            .Obstacle(ObstacleKind.Reconnection) is null;
 
     /// <summary>Whether the election has ended without a winner, or has no member left to wait for.</summary>
     internal static bool HasNoWinner(ClusterState state, Vacancy vacancy) =>
@@ -102,7 +155,7 @@ public static class NextSteps
     {
         Member member = state.Members[stand.Node];
         ClusterState asked = Takeover.WithFailoverTo(state, stand.Node, acceptsDataLoss);
-        if (Takeover.Judge(asked, member, TakeoverPurpose.ManualFailover).Obstacle(ObstacleKind.Reconnection) is not null) return false;
+        if (!IsAccepted(state, member, acceptsDataLoss)) return false;
         bool hasStood = state.Vacancy?.Stands.ContainsKey(stand.Node) == true;
         if (!hasStood && state.Restored is null && !(acceptsDataLoss && DeclinesOnlyWithoutConsent(state, member))) return false;
         Vacancy vacancy = Takeover.ExpectedVacancy(state);

@@ -17,13 +17,14 @@ public static class Situations
     /// <param name="voters">The Raft group; empty when nobody could tell.</param>
     /// <param name="unixNowMs">Wall clock of whoever asks, Unix milliseconds.</param>
     /// <param name="leaseAgeMs">Milliseconds since a node applied the last renewal; null when no node told it.</param>
-    /// <param name="conditions">The conditions as a node sees them; null for those that follow from the state alone.</param>
+    /// <param name="inputs">What a node knows in addition; null for nothing.</param>
     public static Situation Of(
         ClusterState state, ImmutableArray<EventRecord> events, ImmutableArray<VoterHealth> voters, long unixNowMs, long? leaseAgeMs = null,
-        ImmutableArray<Condition>? conditions = null)
+        SituationInputs? inputs = null)
     {
+        inputs ??= new();
+        if (LostQuorum.Of(state, voters, leaseAgeMs, inputs.MayBeFailsafe) is { } lost) return lost;
         var reasons = ImmutableArray.CreateBuilder<string>();
-        if (NoQuorum(state, voters, reasons) is { } headline) return new(SituationKind.NoQuorum, headline, reasons.ToImmutable());
         ExpectedFailover? failover = Succession.Of(state, leaseAgeMs);
         (SituationKind kind, string text) = state.Leadership switch
         {
@@ -40,9 +41,9 @@ public static class Situations
         else if (state is { Vacancy: not null, Upgrade: { IsRolledBack: true, IsFinished: false } undone })
             reasons.Add($"the upgrade was rolled back, and only {undone.Reserve} and its clones have the data of PostgreSQL {undone.From}");
         else if (state is { Operation: null, Upgrade.IsFinished: false }) reasons.Add(state.Upgrade.NextStep);
-        conditions ??= ClusterConditions.Of(state, new(unixNowMs));
+        ImmutableArray<Condition> conditions = inputs.Conditions ?? ClusterConditions.Of(state, new(unixNowMs));
         // The reasons above name the absent members already.
-        reasons.AddRange(conditions.Value.Where(static one => one is { HiddenBy: null, Code: not ProblemCodes.Absent })
+        reasons.AddRange(conditions.Where(static one => one is { HiddenBy: null, Code: not ProblemCodes.Absent })
             .Select(static condition => condition.Describe()));
         ImmutableArray<NextStep> steps = NextSteps.Of(state);
         reasons.AddRange(steps.Select(static step => step.Describe()));
@@ -50,34 +51,13 @@ public static class Situations
         // A member that has declined may decline again, for a reason that consent does not remove.
         if (kind == SituationKind.NobodyEligible && state.Restored is null && steps.All(step => state.Vacancy!.Declines.ContainsKey(step.Member!.Value)))
             AddLastResort(state, reasons);
-        return new(kind, text, reasons.ToImmutable()) { Failover = failover, NextSteps = steps.IsEmpty ? null : steps };
+        var situation = new Situation(kind, text, reasons.ToImmutable()) { Failover = failover, NextSteps = steps.IsEmpty ? null : steps };
+        if (state.Leadership is Vacant or Elected && !state.IsStandbyCluster) return situation with { Outlook = "Writes have stopped." };
+        if (state.Leadership is not Led || failover is not null) return situation;
+        return LeaderOutage.Of(state, conditions) is { } outage
+            ? situation with { Headline = outage.Headline, Outlook = outage.Outlook }
+            : FailoverOutlook.AddTo(situation, state, conditions, inputs.EarlierLeaderLsn);
     }
-
-    private static string? NoQuorum(ClusterState state, ImmutableArray<VoterHealth> voters, ImmutableArray<string>.Builder reasons)
-    {
-        if (voters.IsEmpty || voters.Any(static voter => voter.SeesLeader)) return null;
-        int answering = voters.Count(static voter => voter.Answers), needed = voters.Length / 2 + 1;
-        int notChecked = voters.Count(static voter => voter.NotChecked is not null);
-        foreach (VoterHealth voter in voters)
-            reasons.Add(voter.NotChecked is { } cause ? $"{voter.Name} was not checked: {cause}"
-                : $"{voter.Name} {(voter.Answers ? "is reachable, but sees no Raft leader" : "is unreachable")}");
-        // force-new-cluster can lose data, so only a voter's own word that it has no Raft leader justifies that advice.
-        if (answering == 0 || (answering < needed && answering + notChecked >= needed))
-            return $"the quorum was not checked, because only {answering} of {voters.Length} voters could be asked. Run this command on a voter";
-        if (answering < needed)
-            reasons.Add(
-                "start or reconnect the missing voters. If they are permanently lost, recover on one surviving node with "
-                    + "'patroni-raft raft force-new-cluster'; see docs/membership.md");
-        string last = state.Lease is { } lease ? $". The last leader was {lease.Holder}, {WithoutQuorum(state, lease)}" : "";
-        return answering < needed
-            ? $"the Raft group has no quorum: {answering} of {voters.Length} voters are reachable and {needed} are needed, so no failover is possible{last}"
-            : $"there is no Raft leader, although {answering} of {voters.Length} voters are reachable. "
-                + $"If this lasts longer than a Raft election, check the network between the Raft ports{last}";
-    }
-
-    private static string WithoutQuorum(ClusterState state, LeaderLease lease) => lease.Unbounded
-        ? "whose lease does not expire because the cluster was paused or stopped"
-        : "which cannot accept writes after its lease expires" + (state.FailsafeTopology.IsEmpty ? "" : ", unless failsafe mode keeps the primary");
 
     private static (SituationKind, string) WhenOverdue(
         ClusterState state, Led led, ImmutableArray<EventRecord> events, ExpectedFailover failover, long ageMs, ImmutableArray<string>.Builder reasons)
@@ -135,7 +115,7 @@ public static class Situations
         if (!state.Members.TryGetValue(led.Lease.Holder, out Member? holder)) return;
         if (holder.Presence == MemberPresence.Silent) reasons.Add($"{holder.Name} stopped reporting");
         else if (state.HoldsPrimary) reasons.Add($"operation {state.Operation!.Id} ({state.Operation.Kind}) keeps PostgreSQL on {holder.Name} stopped");
-        else if (holder.Report.State != PostgresState.Running && !state.Settings.ClusterStopped)
+        else if (holder.Report.State != PostgresState.Running && state.Settings is { ClusterStopped: false, Pause: false })
         {
             string limit = EventSentences.Seconds(state.Settings.PrimaryStartTimeoutMs);
             reasons.Add(

@@ -108,7 +108,7 @@ public sealed class HumanTests(SharedCluster shared)
     {
         TestNode primary = await cluster.PrimaryAsync(), first = await cluster.ReplicaAsync();
         await using PseudoTerminal terminal = PseudoTerminal.Start(cluster.Root, new Dictionary<string, string> { ["DCS_URL"] = first.ApiUrl }, "watch");
-        await terminal.ExpectAsync($"{Scope}: {primary.Name} is primary; ");
+        await terminal.ExpectAsync($"{Scope}: {primary.Name} is the primary on timeline ");
         await terminal.ExpectAsync("1 more voter can fail; 3 of 3 voters are up, 2 are needed");
         await terminal.ExpectAsync("data from node");
         // The client changes to another node if a response takes 250 ms, as the first ones of a managed build can.

@@ -33,7 +33,7 @@ public sealed class IncidentStatusTests
                     async () => (await cluster.CommandAsync("explain")).Output.Contains("is expected to take over", StringComparison.Ordinal)),
                 browser.UntilAsync("the console to name the successor, and not to count the primary",
                     $"{Headline}.includes('is expected to take over') && document.querySelector('#quorum').textContent.includes('2 of 3 report')"));
-            await browser.UntilAsync("the headline to name the dead node", $"{Headline}.includes('is primary. {old.Name} is not reporting.')");
+            await browser.UntilAsync("the headline to name the dead node", $"{Headline}.includes('). {old.Name} is not reporting.')");
             Assert.Empty(browser.Errors);
         }
 

@@ -80,6 +80,10 @@ public sealed class ConsoleTests
         foreach (TestNode node in cluster.Nodes) node.Crash();
         await browser.UntilAsync("a red dot beside the outage",
             "document.querySelector('#headline.bad')?.textContent.startsWith('No node is reachable')");
+        await browser.UntilAsync("the age of the page, and nothing that claims to be the present",
+            @"/is [\d.]+ s old/.test(document.body.innerText) && !/has been leader|lease [\d.]+ s|B\/s$/m.test("
+                + "['#stories', '#columns', '#trend figure:last-child .keys'].map(part => document.querySelector(part).innerText).join('\\n'))");
+        Assert.Empty(browser.Errors);
     });
 
     /// <summary>Adds the whole catalog to the node's answers. ConditionDisplayTests covers the way into those answers.</summary>
@@ -134,9 +138,7 @@ public sealed class ConsoleTests
         Assert.Equal(1, (int)(await browser.EvaluateAsync("new Set(window.looks).size"))!);
     }
 
-    /// <summary>
-    /// Nobody leads, as far as the page is told, and the primary was alone in its synchronous set: whoever is promoted may lack acknowledged commits.
-    /// </summary>
+    /// <summary>The node offers a failover to a member that may lack acknowledged commits, as far as the page is told.</summary>
     private static async Task AcceptLossAsync(Browser browser)
     {
         await browser.EvaluateAsync("""
@@ -148,8 +150,9 @@ public sealed class ConsoleTests
                   return new Response('Asked');
                 }
                 const answer = await real(url, options);
-                return url.endsWith('/state')
-                  ? new Response(JSON.stringify({ ...await answer.json(), leader: null, sync: { leader: 'gone', sync_standby: null } }))
+                const choices = [{ kind: 'FailoverWithDataLoss', member: 'node1', purpose: 'promote node1', loss: 'commits are lost' }];
+                return url.includes('/explain')
+                  ? new Response(JSON.stringify({ ...await answer.json(), handover: { kind: 'Failover', choices } }))
                   : answer;
               };
               document.querySelector('#dialog').close();

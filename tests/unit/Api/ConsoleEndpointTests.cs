@@ -160,6 +160,18 @@ public sealed partial class ConsoleEndpointTests
         JsonNode now = JsonNode.Parse((await api.SendAsync("GET", "/explain")).Text)!["now"]!;
         Assert.Equal("NoQuorum", (string?)now["kind"]);
         Assert.StartsWith("the Raft group has no quorum: 1 of 3 voters are reachable and 2 are needed", (string?)now["headline"]);
+        JsonNode told = now.Parent!;
+        Assert.Equal((null, "{}"), ((string?)now["leader"], told["handover"]!.ToJsonString()));
+        Assert.All(told["takeover"]!.AsArray(),
+            static one => Assert.Equal((false, "quorum.lost", null), ((bool)one!["fit"]!, (string?)one["code"], (long?)one["lag"])));
+    }
+
+    [Fact]
+    public void Sample_without_a_quorum_has_no_positions()
+    {
+        var trend = new Trend();
+        trend.Take(RecordedCluster.Create().State, 1, isIsolated: true);
+        Assert.Equal((0UL, 0), trend.Since(0).Samples.Select(static sample => (sample.Lsn, sample.Lag.Count)).Single());
     }
 
     [Fact]

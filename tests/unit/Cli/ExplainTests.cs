@@ -107,7 +107,7 @@ public sealed class ExplainTests : IAsyncLifetime
         var lines = (await Run("explain --list")).Split('\n');
         Assert.Equal(7, lines.Length);
         Assert.Matches(
-            @"^\| 1 \| \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC \| 1\.17  \| +2 \| node0 \| node1 \| +10\.00\d s \| the lease of node0 expired, and node1 took over +\|$",
+            @"^\| 1 \| \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC \| 1\.17  \| +2 \| node0 \| node1 \| +10\.00\d s \| the lease of node0 expired, and node1 took over; possible data loss +\|$",
             lines[3]);
     }
 

@@ -108,14 +108,24 @@ public sealed partial class WatchTests : IAsyncLifetime
     public async Task A_lost_primary()
     {
         ClusterSight sight = await LookAsync("node1", "node2");
-        Assert.Contains("node0 is not renewing its lease", Draw(sight, Usual, afterMs: 8_000));
         Assert.Contains("expired 2.0 s ago", Draw(sight, Usual, afterMs: 12_000));
+        api.Node.Change(snapshot => snapshot with { LeaseAtMs = api.Node.NowMs - 8_000 });
+        Assert.StartsWith("lab: node0 has not renewed its lease for 8 s", Draw(await LookAsync("node1", "node2"), Usual));
+        api.Node.Change(static snapshot => snapshot with { LeaseAtMs = 0 });
         api.Node.Cluster.ClockMs += 20_000;
         api.Node.Do(new ExpireLeader(api.Node.Cluster.Lease.Epoch, api.Node.Cluster.Lease.LastRenewalIndex, false, new("node2")));
         api.Node.Do(new ExpireMember(new("node0"), api.Node.Cluster.State.Members[new("node0")].LastTouchIndex));
         MustBe("vacant", Draw(await LookAsync("node1", "node2"), Usual));
         RecordedCluster.TakeOver(api.Node, new("node1"));
         MustBe("taken-over", Draw(await LookAsync("node1", "node2"), Usual));
+    }
+
+    [Fact]
+    public async Task Next_step_without_a_member_is_shown()
+    {
+        api.Node.Do(new PatchConfig("""{"pause":true}""", 0));
+        api.Node.Do(new ExpireLeader(api.Node.Cluster.Lease.Epoch, api.Node.Cluster.Lease.LastRenewalIndex, false, new("node2")));
+        Assert.Contains("run: patroni-raft resume", Draw(await LookAsync("node1", "node2"), Usual));
     }
 
     [Fact]

@@ -74,8 +74,8 @@ function candidates(except, pick) {
   return el('div.wide', null, el('table', null,
     el('thead', null, el('tr', null, pick && el('th', null, ''), ['member', 'can take over', 'lag'].map(title => el('th', null, title)))),
     el('tbody', null, rows.map(one => el(`tr${one.fit ? '' : '.dim'}`, null,
-      pick && el('td', null, el('input', { type: 'radio', name: 'candidate', value: one.name, 'aria-label': one.name, disabled: !one.fit && pick === 'fit' })),
-      el('td', null, one.name), el('td', null, one.fit ? one.synchronous ? 'yes, synchronous' : 'yes' : `no: ${one.reason}`), el('td.number', null, one.lag === null ? '-' : bytes(one.lag)))))));
+      pick && el('td', null, el('input', { type: 'radio', name: 'candidate', value: one.name, 'aria-label': one.name, disabled: !one.fit })),
+      el('td', null, one.name), el('td', null, one.fit ? one.synchronous ? 'yes, synchronous' : 'yes' : `no: ${one.reason}`), el('td.number', null, one.lag === null ? 'unknown' : bytes(one.lag)))))));
 }
 
 const chosen = () => dialog.querySelector('input[name=candidate]:checked')?.value;
@@ -116,29 +116,15 @@ async function lostFeeds(primary) {
   ] : []);
 }
 
-/** Whether a member may lack commits that were acknowledged: in synchronous mode all but the set and the primary that it belongs to. */
-const mayLackCommits = name => !!seen.state.sync.leader && name !== seen.state.sync.leader && !seen.explain.takeover.some(one => one.name === name && one.synchronous);
-
-/** Nobody leads: the member that is chosen here is promoted. One that may lack acknowledged commits only with a further word. */
-function failover() {
-  const accepts = el('input', { type: 'checkbox', name: 'loss' });
-  const loss = el('p', { hidden: true }, el('label', null, accepts, ' This member is not a synchronous standby. Promote it, and accept that acknowledged commits may be lost.'));
-  const choice = el('div', { change: () => { loss.hidden = !mayLackCommits(chosen()); accepts.checked = false; } }, candidates(null, 'any'));
-  openDialog('Failover', el('p', null, 'The cluster has no leader. Commits that the chosen member has not received will be lost. The loss can exceed the lag shown here. A member that missed the last promotion is not eligible.'),
-    ...(seen.explain.now.undone_restores ?? []).map(one => el('p.notice.warn', null, `Warning: ${one.message}`)), choice, loss,
-    confirmation(seen.cluster.scope, 'Promote', reason => chosen() ? ask('failover', { method: 'POST', reason, body: { candidate: chosen(), ...(accepts.checked && { accept_data_loss: true }) }, patience: 90000 })
-      : { status: 400, text: 'Choose a member first.' }));
-}
-
 /** Whether the cluster follows a primary elsewhere: then nobody writes to it, and nobody is promoted. */
 const followsSite = () => seen.cluster.members.some(one => one.role === 'standby_leader');
 
 function switchover() {
   const { cluster, state } = seen;
-  if (!state.leader) return failover();
+  if (offerOf(seen).kind !== 'Switchover') return failover();
   openDialog('Switchover', el('p', null, followsSite() ? `Another member becomes standby leader. The cluster stays read-only. Sessions on ${state.leader} are disconnected.`
     : `${state.leader} stops cleanly, and a replica takes over without data loss. Sessions on ${state.leader} are disconnected. Writes are unavailable until the promotion.`),
-    candidates(null, 'fit'), el('p.dim', null, 'If you select no member, the best candidate takes over.'), workOf(state.leader),
+    candidates(null, true), el('p.dim', null, 'If you select no member, the best candidate takes over.'), workOf(state.leader),
     confirmation(cluster.scope, `Switch over from ${state.leader}`, reason => ask('switchover', { method: 'POST', reason, body: { leader: state.leader, ...(chosen() && { candidate: chosen() }) }, patience: 90000 })));
 }
 
@@ -200,7 +186,7 @@ async function askMember(one, path, reason) {
 }
 
 function restart(one) {
-  const below = seen.cluster.members.filter(other => !isLeader(other) && upstreamOf(other, seen.cluster.members)?.name === one.name).map(other => other.name);
+  const below = seen.cluster.members.filter(other => !isLeader(other) && upstreamOf(other, seen)?.name === one.name).map(other => other.name);
   openDialog(`Restart ${one.name}`,
     isLeader(one) ? [el('p', null, followsSite() ? 'All sessions are disconnected, and replication from the remote primary stops until PostgreSQL is back. If the start fails, an eligible replica takes over:'
       : 'All sessions are disconnected, and writes are unavailable until PostgreSQL is back. For a shorter outage, switch over first. If the start fails, an eligible replica takes over:'), candidates(one.name)]

@@ -73,5 +73,3 @@ function clock(unixMs, exact = false) {
   if (!iso) return 'an invalid time';
   return `${exact ? iso.slice(11, 23) : iso.slice(0, 19).replace('T', ' ')} UTC`;
 }
-
-const listed = words => words.length > 1 ? `${words.slice(0, -1).join(', ')} and ${words.at(-1)}` : words.join('');

@@ -1,6 +1,6 @@
 // One look at the cluster a second. Nothing is shown that the last answers did not say.
 
-let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], reports = {}, backups = null;
+let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], backups = null;
 
 /** The key "raft" of each member's own status. Empty for a member that this browser cannot reach. */
 const ownStatus = new Map();
@@ -31,24 +31,13 @@ function storedBackups(stored) {
 }
 
 async function look() {
-  const [cluster, state] = await Promise.all([read('cluster'), read('state')]);
-  const held = state.lifecycle.lease, key = held && `${held.epoch} ${held.last_renewal_index}`;
-  if (!held) lease = null;
-  else if (lease?.key !== key) {
-    const seen = performance.now(), isSame = lease?.epoch === held.epoch;
-    lease = { key, seen, epoch: held.epoch, ttl: held.ttl_ms, unbounded: held.unbounded, every: isSame ? seen - lease.seen : held.ttl_ms };
-  }
-  const moved = seen.state?.leader !== state.leader || seen.state?.lifecycle.phase !== state.lifecycle.phase;
-  let explain = seen.explain;
-  if (!explain || moved || turns % 2 === 0) {
-    const now = await read('explain?limit=0');
-    // The stories are long: they are read when there is more to tell.
-    explain = explain && explain.last_id === now.last_id ? { ...now, changes: explain.changes } : await read('explain?limit=20');
-  }
+  const [cluster, state, now] = await Promise.all([read('cluster'), read('state'), read('explain?limit=0')]);
+  const held = state.lifecycle.lease, answeredAt = performance.now();
+  // The stories are long: they are read when there is more to tell.
+  const changes = seen.explain?.last_id === now.last_id ? seen.explain.changes : (await read('explain?limit=20')).changes;
+  const explain = { ...now, changes };
+  lease = held && { renewedAt: answeredAt - (now.lease_age_ms ?? 0), ttl: held.ttl_ms, unbounded: held.unbounded };
   rememberOthers(state);
-  // When this page last saw a new report of each member.
-  reports = Object.fromEntries(Object.entries(state.members).map(([name, { raft }]) =>
-    [name, reports[name]?.index === raft.last_touch_index ? reports[name] : { index: raft.last_touch_index, seen: performance.now() }]));
   // Neither holds up the picture.
   if (turns % 5 === 0) readTrend().catch(() => {});
   if (turns % 5 === 0) readBackups(state).then(found => { backups = found; }, () => { backups = null; });
@@ -59,7 +48,8 @@ async function look() {
   if (turns % 5 === 0 || silent.some(name => reached[name] !== false && !confirmed.includes(name))) {
     askEverybody(state.peers).then(found => { if (askedAt > reachedAt) [reached, confirmed, reachedAt] = [found, silent, askedAt]; });
   }
-  seen = { cluster, state, explain, lease, reached, confirmed, reports, self: seen.from === at ? seen.self : (await read('patroni')).patroni.name, from: at };
+  const self = seen.from === at ? seen.self : (await read('patroni')).patroni.name;
+  seen = { cluster, state, explain, lease, reached, confirmed, self, from: at, answeredAt };
 }
 
 /** Whatever happens is told at once; what is missed the next look finds. */
@@ -72,19 +62,19 @@ function listen() {
   feed.stream.addEventListener('message', () => { news = true; wake(); });
 }
 
-let told = null, origin = null;
+let told = null, toldLeader = null, origin = null;
 
 function draw() {
-  const { cluster, state, explain } = seen;
-  document.title = `${cluster.scope}: ${state.leader ? `leader ${state.leader}` : 'no leader'}`;
+  const { cluster, explain } = seen;
+  document.title = `${cluster.scope}: ${explain.now.leader ? `leader ${explain.now.leader}` : explain.now.headline}`;
   show(byId('cluster'), cluster.scope);
   showHeadline(seen);
   showTopology(seen);
   showQuorum(seen);
   showTrend(seen);
   // They are long, and only the time that the present leader has led for changes by itself.
-  if (told !== explain.changes || turns % 15 === 0) showStories(seen);
-  told = explain.changes;
+  if (told !== explain.changes || toldLeader !== explain.now.leader || turns % 15 === 0) showStories(seen);
+  [told, toldLeader] = [explain.changes, explain.now.leader];
   refreshEvents(seen);
   showNotices(seen);
   showTools();
@@ -93,23 +83,36 @@ function draw() {
     el('details', { 'data-key': 'why' }, el('summary', null, 'Details of the current state'), el('ul', null, explain.now.reasons.map(reason => el('li', null, reason)))));
 }
 
-/** The one sentence for whoever has just been woken: who takes writes, and what would happen if that one died now. */
-function showHeadline(seen) {
-  const { cluster, state, explain } = seen, leader = cluster.members.find(isLeader);
-  const silent = cluster.members.filter(one => isSilent(one, seen)).map(one => one.name), troubled = cluster.members.filter(one => problemsOf(one).length).map(one => one.name);
-  const fit = explain.takeover.filter(one => one.fit && !silent.includes(one.name)).map(one => one.name);
-  const failure = explain.now.kind !== 'Led' || explain.now.failover ? explain.now.headline
-    : isLate(seen) ? `${state.leader} is not renewing its lease. A leader election starts when the lease expires.`
-    : leader && !['running', 'streaming', 'in archive recovery'].includes(leader.state) ? `${leader.name} holds the lease, but its state is "${leader.state}".`
-    : leader && problemsOf(leader).find(problem => ['primary.stalled', 'sync.blocked'].includes(problem.code))?.message;
-  const isWhole = fit.length > 0 && !cluster.pause && !silent.length && !troubled.length && cluster.members.every(one => ['running', 'streaming'].includes(one.state)) && quorumOf(seen).spare > 0;
-  byId('headline').className = failure ? 'bad' : isWhole ? 'good' : 'warn';
-  show(byId('headline'), failure || [
-    `${state.leader} is ${leader?.role === 'standby_leader' ? 'standby leader' : 'primary'}.`,
-    silent.length > 0 && `${listed(silent)} ${silent.length > 1 ? 'are' : 'is'} not reporting.`,
-    troubled.length > 0 && `${listed(troubled)} ${troubled.length > 1 ? 'have problems' : 'has a problem'}.`,
-    cluster.pause ? 'There is no automatic failover while the cluster is paused.' : fit.length ? `${listed(fit)} can take over.` : 'No replica can take over.',
-  ].filter(Boolean).join(' '));
+/** An agent of 0.6.0 sends no health. */
+const healthOf = ({ health, kind, failover }) => health ?? (kind === 'Led' && !failover ? 'Degraded' : 'Critical');
+
+/** The node decides the headline. A witness sends no reports, so only this browser can add that it is unreachable. */
+function showHeadline({ state, explain: { now }, reached }) {
+  const lost = Object.keys(state.peers).filter(name => state.peers[name].kind === 'witness' && reached[name] === false);
+  const health = healthOf(now);
+  byId('headline').className = health === 'Critical' ? 'bad' : health === 'Healthy' && !lost.length ? 'good' : 'warn';
+  show(byId('headline'), [`${now.headline}.`, now.outlook, ...lost.map(name => `This browser cannot reach the witness ${name}.`)]
+    .filter(Boolean).join(' '));
+}
+
+/** Keeps the last picture, and takes out of it everything that claims to be the present. */
+function showOutdated() {
+  [lease, told, reached] = [null, null, {}];
+  const age = performance.now() - seen.answeredAt;
+  byId('headline').className = 'bad';
+  // A page may not ask every node that a person can open: one that wants a client certificate, or has an IPv6 address.
+  show(byId('headline'),
+    seen.cluster ? `No node is reachable, so this page is out of date. Its data is ${duration(age)} old. Retrying.`
+      : 'This node is not responding yet. Retrying.',
+    others.filter(url => url !== at).map(url => [' ', el('a', { href: `${url}ui/`, 'data-key': url }, new URL(url).host)]));
+  if (!seen.cluster) return;
+  const { explain } = seen;
+  document.title = `${seen.cluster.scope}: no node is reachable`;
+  showTopology({ ...seen, lease, reached });
+  showTrend(seen, age);
+  showStories({ explain: { ...explain, now: { ...explain.now, leader: null }, lease_age_ms: explain.lease_age_ms + age } });
+  show(byId('quorum'), el('p', null, 'The quorum is unknown.'));
+  show(byId('tools'));
 }
 
 // The card of a member shows that member's problems, and whether it is absent.
@@ -125,9 +128,11 @@ const conditionText = one =>
 function showNotices({ cluster, explain }) {
   const waiting = cluster.members.filter(one => one.pending_restart).map(one => one.name), planned = cluster.scheduled_switchover;
   const operation = cluster.raft?.operation;
+  const isStep = reason => (explain.now.next_steps ?? []).some(step => reason.endsWith(step.command));
   const address = cluster.members.map(one => ownStatus.get(one.name)?.client_address).find(Boolean);
   show(byId('notices'),
-    (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
+    healthOf(explain.now) === 'Critical' && el('ul.notice.bad', { 'data-key': 'now' },
+      explain.now.reasons.toSorted((a, b) => isStep(b) - isStep(a)).map(reason => el('li', null, isStep(reason) ? el('strong', null, reason) : reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
     otherConditions(cluster).map(one => el(conditionTag(one), { 'data-key': conditionKey(one) }, conditionText(one))),
     address && el('p.notice', { 'data-key': 'address' }, `Address for applications: ${address}`),
@@ -149,10 +154,10 @@ function showNotices({ cluster, explain }) {
 
 function showTools() {
   const { state, cluster } = seen;
-  if (!state) return;
+  if (!state || document.body.classList.contains('stale')) return;
   const tool = (what, text) => el('button', { 'data-do': what, 'data-key': what }, text);
   show(byId('tools'), tool('settings', 'Configuration'),
-    mayChange() && [tool('switchover', state.leader ? 'Switchover' : 'Failover'), tool('pause', cluster.pause ? 'Resume' : 'Pause')],
+    mayChange() && [tool('switchover', offerOf(seen).kind ?? 'Failover'), tool('pause', cluster.pause ? 'Resume' : 'Pause')],
     account.is === 'wanted' && tool('signIn', 'Read-only · Sign in'), account.is === 'refused' && el('span.dim', { 'data-key': 'refused' }, `Read-only: ${account.why}`));
 }
 
@@ -203,13 +208,7 @@ while (true) {
   } else if (await turnToAnother(false)) {
     continue;
   } else {
-    byId('headline').className = 'bad';
-    // What this browser reached earlier says nothing about now.
-    reached = {};
-    if (seen.cluster) showTopology({ ...seen, reached });
-    // A page may not ask every node that a person can open: one that wants a client certificate, or has an IPv6 address.
-    show(byId('headline'), seen.cluster ? 'No node is reachable, so this page is out of date. Retrying.' : 'This node is not responding yet. Retrying.',
-      others.filter(url => url !== at).map(url => [' ', el('a', { href: `${url}ui/`, 'data-key': url }, new URL(url).host)]));
+    showOutdated();
   }
   const rest = news ? 50 : Math.max(100, (document.hidden ? 5000 : 1000) - (performance.now() - begun));
   await new Promise(done => { wake = () => setTimeout(done, 50); setTimeout(done, rest); });

@@ -11,6 +11,8 @@ const causes = {
   Stalled: 'leader stalled', Fenced: 'manual fence',
 };
 
+const losses = { Known: ['bad', 'data was lost'], Possible: ['warn', 'possible data loss'] };
+
 const keyOf = story => String(story.vacancy ?? story.epoch ?? story.steps[0]?.unix_ms);
 
 /** Adds the time before the election to a change without a request and without a lease expiry. */
@@ -23,17 +25,26 @@ function withLoss(story) {
 function showStories({ explain }) {
   const stories = explain.changes.map(withLoss), startOf = story => story.steps[0]?.unix_ms ?? 0;
   const lengthOf = story => phases.reduce((sum, [key]) => sum + (story.phases[key] ?? 0), 0), longest = Math.max(1, ...stories.map(lengthOf));
+  // Unless the node knows that the last leader still leads, that is certain only up to its last lease renewal.
+  const leads = !!stories[0]?.to && explain.now.leader === stories[0].to, silence = leads ? 0 : explain.lease_age_ms || 0;
+  const lastEnd = Date.now() - silence;
   show(byId('legend'), stories.length ? [['p0', 'shutdown or lease expiry'], ['p1', 'first candidate'], ['p2', 'election'], ['p3', 'promotion']].map(([kind, text]) => el(`span.key.${kind}`, null, text)) : 'No leader changes yet.');
-  show(byId('reigns'), stories.length > 1 && band(stories.map(story => ({ story, from: startOf(story), won: startOf(story) + lengthOf(story) }))));
+  show(byId('reigns'), stories.length > 1
+    && band(stories.map(story => ({ story, from: startOf(story), won: startOf(story) + lengthOf(story) })), lastEnd));
   show(byId('stories'), stories.map((story, i) => {
-    const led = duration(Math.max(0, (i ? startOf(stories[i - 1]) : Date.now()) - startOf(story) - lengthOf(story)));
-    const reign = !story.to ? i ? 'no leader was elected' : 'no leader is elected yet' : `${story.to} ${i ? 'was' : 'has been'} leader for ${led}`;
+    const led = duration(Math.max(0, (i ? startOf(stories[i - 1]) : lastEnd) - startOf(story) - lengthOf(story)));
+    const reign = !story.to ? i ? 'no leader was elected' : 'no leader is elected yet'
+      : i ? `${story.to} was leader for ${led}`
+      : leads ? `${story.to} has been leader for ${led}`
+      : `${story.to} was leader for at least ${led}, until its last known lease renewal at ${clock(lastEnd)}`;
+    const [lossColour, loss] = losses[story.loss.kind] ?? [];
     return el('li', { 'data-key': keyOf(story) },
       el('details', null,
         el('summary', null,
           el('time', { datetime: new Date(startOf(story)).toISOString() }, clock(startOf(story))),
           el('span.who', null, story.from && `${story.from} → `, el('strong', null, story.to ?? 'no leader')),
-          el('span.cause', null, story.cause ? causes[story.cause] ?? story.cause : 'new cluster'),
+          el('span.cause', null, story.cause ? causes[story.cause] ?? story.cause : 'new cluster',
+            loss && el(`strong.loss.${lossColour}`, null, ` ${loss}`)),
           bar(story, longest),
           el('span.gap', null, story.phases.without_primary_ms != null ? `${duration(story.phases.without_primary_ms)} without a primary${story.outage_note ? ', plus the stall' : ''}` : story.from ? '' : 'first leader')),
         story.steps.length ? tell(story) : null),
@@ -42,10 +53,10 @@ function showStories({ explain }) {
 }
 
 /** Who led when, to scale; the list below has the same for the keyboard. */
-function band(reigns) {
+function band(reigns, lastEnd) {
   const end = Date.now(), begin = Math.min(reigns.at(-1).from, end - 1), at = ms => Math.max(0, Math.min(100, (ms - begin) / (end - begin) * 100));
   return [el('svg', { width: '100%', height: 24, 'aria-hidden': true }, reigns.map(({ story, from, won }, i) => {
-    const until = i ? reigns[i - 1].from : end, wide = at(until) - at(won);
+    const until = i ? reigns[i - 1].from : lastEnd, wide = Math.max(0, at(until) - at(won));
     return [
       story.to && el(`svg.reign${i ? '' : '.now'}`, { x: `${at(won).toFixed(3)}%`, width: `${wide.toFixed(3)}%`, height: 24, 'data-do': 'story', 'data-name': keyOf(story) },
         el('title', null, `${story.to}, ${duration(Math.max(0, until - won))}`), el('rect', { width: '100%', height: 24 }), wide > 1.2 * story.to.length && el('text', { x: 7, y: 16 }, story.to)),

@@ -3,18 +3,10 @@
 const isLeader = member => member.role.endsWith('leader');
 const roles = { leader: 'primary', standby_leader: 'standby leader', replica: 'replica', sync_standby: 'sync standby', quorum_standby: 'quorum standby' };
 
-/** From whom a member takes its WAL: the one that its tag names while that can serve it, else the leader (as the nodes decide it). */
-function upstreamOf(member, members) {
-  const leader = members.find(isLeader);
-  const serves = name => members.find(other => other.name === name && other.name !== member.name && other.state === 'streaming');
-  const way = new Set([member.name]);
-  for (let next = member; next?.tags?.replicatefrom && next !== leader;) {
-    next = members.find(other => other.name === next.tags.replicatefrom);
-    if (!next || way.has(next.name)) break;
-    way.add(next.name);
-  }
-  const isCircle = [...way].some(name => members.find(other => other.name === name)?.tags?.replicatefrom === member.name);
-  return (!isCircle && serves(member.tags?.replicatefrom)) || leader;
+/** The member from which a member takes its WAL. */
+function upstreamOf(member, { cluster, explain }) {
+  const name = explain.takeover.find(one => one.name === member.name)?.upstream;
+  return cluster.members.find(other => name ? other.name === name : isLeader(other));
 }
 
 const nobody = { vacant: 'A leader election is in progress.', initializing: 'The cluster is being created.', uninitialized: 'There is no cluster yet.' };
@@ -27,20 +19,25 @@ const silence = {
 const problemsOf = member => member.raft?.problems?.filter(problem => !problem.hidden_by) ?? [];
 const problemText = ({ code, message }) => code === 'unclassified' ? message : `${message} [${code}]`;
 
-/** Whether the leader has missed its renewals, by the clock of the node that is asked or by that of this page. */
-const isLate = ({ explain, lease }) => !!explain.now.failover
-  || (explain.now.kind === 'Led' && !!lease && !lease.unbounded && performance.now() - lease.seen > Math.max(lease.ttl / 2, lease.every * 1.5));
-
-/** The cluster records a member as absent only after a ttl. A late lease shows it sooner, and so does a late report of a member that this browser cannot reach. An idle non-voter reports rarely. */
-const isSilent = (member, seen) => ['absent', 'unknown'].includes(member.state) || (isLeader(member) && isLate(seen))
-  || (member.raft?.voter !== false && seen.reached[member.name] === false && performance.now() - seen.reports[member.name]?.seen > seen.lease?.ttl / 2);
+/** A member counts as absent only after a ttl. The node names a leader with a late lease sooner. */
+const isSilent = (member, { explain }) => ['absent', 'unknown'].includes(member.state) || (isLeader(member) && !!explain.now.failover);
 
 function showTopology(seen) {
   const { cluster, state, lease, explain, reached } = seen;
   const members = [...cluster.members].sort((a, b) => a.name.localeCompare(b.name));
-  const depthOf = (member, guard = 9) => isLeader(member) || !guard ? 0 : 1 + (upstreamOf(member, members) ? depthOf(upstreamOf(member, members), guard - 1) : 0);
+  const depthOf = (member, guard = 9) =>
+    isLeader(member) || !guard ? 0 : 1 + (upstreamOf(member, seen) ? depthOf(upstreamOf(member, seen), guard - 1) : 0);
   const columns = [[], []];
-  for (const member of members) (columns[Math.min(depthOf(member), 3)] ??= []).push(card(member, upstreamOf(member, members), { lease, phase: state.lifecycle.phase, takeover: explain.takeover.find(one => one.name === member.name), reached: reached[member.name] && !seen.confirmed.includes(member.name) ? undefined : reached[member.name], silent: isSilent(member, seen) }));
+  for (const member of members) {
+    (columns[Math.min(depthOf(member), 3)] ??= []).push(card(member, upstreamOf(member, seen), {
+      lease,
+      phase: state.lifecycle.phase,
+      takeover: explain.takeover.find(one => one.name === member.name),
+      reached: reached[member.name] && !seen.confirmed.includes(member.name) ? undefined : reached[member.name],
+      status: statusOf(member, seen),
+      silent: isSilent(member, seen),
+    }));
+  }
   if (!members.some(isLeader)) columns[0].push(el('div.node.nobody', { 'data-key': ' nobody' }, el('strong', null, 'No primary'), el('p', null, explain.now.kind === 'NoQuorum' ? 'The Raft group has no quorum.' : nobody[state.lifecycle.phase] ?? state.lifecycle.phase)));
   for (const [name, peer] of Object.entries(state.peers))
     if (peer.kind === 'witness') columns[0].push(el('div.node.witness', { 'data-key': name }, el('strong', null, name), el('p', null, 'witness: votes, has no data')));
@@ -54,7 +51,15 @@ const ordersOf = member => [['maintenance', 'put into node maintenance'], ['fenc
   return `${words}${by ? ` by ${by}` : ''}${until ? ` until ${clock(Date.parse(until))}` : ''}${reason ? `: ${reason}` : ''}`;
 });
 
-function card(member, upstream, { lease, phase, takeover, reached, silent }) {
+/** The state of a member. A state that is not known to be the present one comes with its age. */
+function statusOf(member, seen) {
+  const { outdated_ms: outdated, lease_age_ms: leaseAge } = seen.explain;
+  if (member.state === 'absent') return `absent since ${clock(Date.parse(member.raft.absent_since))}`;
+  if (member.state === 'unknown') return outdated ? `unknown for ${duration(outdated)}` : 'unknown';
+  return isSilent(member, seen) ? `not reporting; state ${duration(leaseAge)} ago: ${member.state}` : member.state;
+}
+
+function card(member, upstream, { lease, phase, takeover, reached, status, silent }) {
   const absent = member.state === 'absent', job = member.raft?.job;
   const trouble = silent || problemsOf(member).length > 0 || !['running', 'streaming'].includes(member.state);
   return el(`article.node${isLeader(member) ? '.leader' : ''}${absent ? '.absent' : trouble ? '.trouble' : ''}`, {
@@ -62,7 +67,7 @@ function card(member, upstream, { lease, phase, takeover, reached, silent }) {
     'data-lag': typeof member.replay_lag === 'number' && !absent ? member.replay_lag : null, 'data-sync': /sync|quorum/.test(member.role),
   },
   el('h3', null, el('button', { 'data-do': 'node', 'data-name': member.name }, member.name), el('span.role', null, isLeader(member) && phase !== 'led' ? 'being promoted' : roles[member.role] ?? member.role)),
-  el('p', null, absent ? `absent since ${clock(Date.parse(member.raft.absent_since))}` : silent && member.state !== 'unknown' ? `not reporting; last state: ${member.state}` : member.state, member.timeline && ` · timeline ${member.timeline}`),
+  el('p', null, status, member.timeline && ` · ${silent ? 'last ' : ''}timeline ${member.timeline}`),
   el('p.dim', null, member.host && `${member.host}:${member.port ?? ''}`, member.site && ` · ${member.site}`, member.raft?.voter === false && ' · non-voter'),
   !absent && usageLine(ownStatus.get(member.name) ?? {}),
   isLeader(member) && lease && leaseBar(lease),
@@ -78,10 +83,10 @@ function usageLine({ free_bytes: free, connections, max_connections: most }) {
   return parts.length > 0 && el('p.dim', { 'data-usage': '' }, parts.join(' · '));
 }
 
-/** Counted from the moment at which this page saw the renewal, as every node does it: no two clocks are compared. */
+/** Counted from the age that the node has measured, so no two clocks are compared. */
 function leaseBar(lease) {
   if (lease.unbounded) return el('p.lease', null, 'non-expiring lease (cluster pause)');
-  const left = lease.ttl - (performance.now() - lease.seen);
+  const left = lease.ttl - (performance.now() - lease.renewedAt);
   return el('p.lease', { 'data-lease': '' },
     el('svg', { viewBox: '0 0 100 4', preserveAspectRatio: 'none', 'aria-hidden': true },
       el('rect.rail', { width: 100, height: 4 }), el('rect.fill', { width: Math.max(0, left / lease.ttl * 100).toFixed(1), height: 4 })),
@@ -98,8 +103,10 @@ function drawEdges() {
   show(byId('edges'), cards.filter(card => card.dataset.from).map(card => {
     const source = cards.find(other => other.dataset.key === card.dataset.from);
     if (!source) return null;
-    const from = box(source), to = box(card), flows = card.dataset.state === 'streaming', lag = Number(card.dataset.lag ?? 0);
-    const label = flows ? `${card.dataset.sync !== undefined ? 'sync · ' : ''}${lag === 0 ? 'no lag' : bytes(lag) + ' behind'}` : card.dataset.state === 'absent' ? '' : 'not streaming';
+    const from = box(source), to = box(card), flows = card.dataset.state === 'streaming', lag = Number(card.dataset.lag);
+    const behind = Number.isNaN(lag) ? 'lag unknown' : lag === 0 ? 'no lag' : `${bytes(lag)} behind`;
+    const label = flows ? `${card.dataset.sync !== undefined ? 'sync · ' : ''}${behind}`
+      : ['absent', 'unknown'].includes(card.dataset.state) ? '' : 'not streaming';
     // A straight end, on which the words stand.
     const x = from.left + 10, bend = from.right + Math.min(60, (to.left - from.right) / 2), half = (from.right + bend) / 2;
     return el('g', { 'data-key': card.dataset.key, class: flows ? lag > 16777216 ? 'late' : 'flows' : 'cut' },
