@@ -58,7 +58,8 @@ internal sealed class ExplainDocument(INode node)
         {
             Conditions = ProblemsDocument.Conditions(snapshot),
             // A node outside the topology is not asked for an acknowledgement, so it cannot tell.
-            MayBeFailsafe = snapshot.FailsafeIsActive || (!state.FailsafeTopology.IsEmpty && !state.FailsafeTopology.ContainsKey(snapshot.Self)),
+            MayBeFailsafe = snapshot.FailsafeIsActive
+                || (!state.FailsafeTopology.IsEmpty && !state.FailsafeTopology.ContainsKey(snapshot.Self)),
             // A replica whose position has moved reports within loop_wait.
             EarlierLeaderLsn = trend.LeaderLsnAt(unixMs - 2 * state.Settings.LoopWaitMs),
         });
@@ -100,10 +101,13 @@ internal sealed class ExplainDocument(INode node)
     private static TakeoverInfo InfoOf(ClusterState state, Member member, Situation now)
     {
         bool hasQuorum = now.Kind != SituationKind.NoQuorum;
-        TakeoverObstacle? unfit = hasQuorum ? Succession.ObstacleOf(state, member, isLeaderLost: now.Failover is not null) : LostQuorum.Obstacle;
+        TakeoverObstacle? unfit = hasQuorum
+            ? Succession.ObstacleOf(state, member, isLeaderLost: now.Failover is not null)
+            : LostQuorum.Obstacle;
         bool isKnown = hasQuorum && member.Presence == MemberPresence.Alive;
         Lsn position = member.Report.ReachedLsn;
-        NodeName leader = state.Leader ?? default, upstream = WalSources.Of(state, member.Name, member.Report.Tags.ReplicateFrom, leader);
+        NodeName leader = state.Leader ?? default;
+        NodeName upstream = WalSources.Of(state, member.Name, member.Report.Tags.ReplicateFrom, leader);
         return new(member.Name.Value, Fit: unfit is null, Reason: unfit?.Reason, Code: unfit?.Code,
             ReplayLag: isKnown ? Takeover.ReplayLag(member.Report) : null,
             Synchronous: state.Settings.SynchronousMode != SynchronousMode.Off && state.Sync.Contains(member.Name, member.Report.Incarnation),

@@ -44,7 +44,8 @@ internal sealed class Trend
         bool isKnown = !isIsolated && StateReadings.LeaderReports(state);
         Lsn leader = isKnown ? StateReadings.LeaderLsn(state) : Lsn.Zero;
         var sample = new TrendSample(unixMs, leader.Value, state.Members.Values
-            .Where(member => isKnown && member.Name != state.Leader && member.Presence == MemberPresence.Alive && member.Report.ReplayLsn.IsValid)
+            .Where(member => isKnown && member.Name != state.Leader
+                && member.Presence == MemberPresence.Alive && member.Report.ReplayLsn.IsValid)
             .ToDictionary(static member => member.Name.Value, member => Lsn.Lag(member.Report.ReplayLsn, leader)));
         lock (gate)
         {

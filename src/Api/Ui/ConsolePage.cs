@@ -11,7 +11,8 @@ namespace Patroni.Raft.Api.Ui;
 internal sealed class ConsolePage
 {
     /// <summary>Parts of the one script, in the order in which they build on each other.</summary>
-    private static readonly string[] Scripts = ["dom", "nodes", "topology", "trend", "stories", "events", "dialogs", "failover", "settings", "main"];
+    private static readonly string[] Scripts =
+        ["dom", "nodes", "topology", "trend", "stories", "events", "dialogs", "failover", "settings", "main"];
 
     private readonly string policy;
 

@@ -38,7 +38,8 @@ internal static class SituationText
 
     /// <summary>The lines below the table of the members.</summary>
     public static string BelowTable(Situation now, bool colors) =>
-        $" Now: {(colors ? PaintOf(now).On(Summary(now)) : Summary(now))}\n" + string.Concat(Steps(now).Select(static step => $"  - {step}\n"));
+        $" Now: {(colors ? PaintOf(now).On(Summary(now)) : Summary(now))}\n"
+        + string.Concat(Steps(now).Select(static step => $"  - {step}\n"));
 
     /// <summary>Null for a kind of step that only a later version knows.</summary>
     private static NextStep? StepOf(NextStepInfo step) => Enum.TryParse(step.Kind, out NextStepKind kind)

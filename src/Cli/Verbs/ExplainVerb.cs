@@ -82,7 +82,8 @@ internal static class ExplainVerb
         Situation seen = Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), told?.LeaseAgeMs,
             new() { MayBeFailsafe = survey.Voters.Any(static voter => voter.Status?.FailsafePromise is not null) });
         // Only a node has the whole state, which the verdicts and the next steps need. Only this command has asked every voter.
-        return seen.Kind != SituationKind.NoQuorum && SituationText.Read(told?.Now) is { Kind: not SituationKind.NoQuorum } now ? now : seen;
+        if (seen.Kind == SituationKind.NoQuorum) return seen;
+        return SituationText.Read(told?.Now) is { Kind: not SituationKind.NoQuorum } now ? now : seen;
     }
 
     private static Option<string> Format()

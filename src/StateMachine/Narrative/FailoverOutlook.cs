@@ -24,7 +24,8 @@ internal static class FailoverOutlook
             Loss(state, problems, earlierLeaderLsn),
         ];
         bool isDegraded = sentences.Any(static sentence => sentence is { IsWarning: true })
-            || replicas.Any(static one => one.Report is not { State: PostgresState.Running, ReplicationState: not ReplicationState.Archive })
+            || replicas.Any(static one =>
+                one.Report.State != PostgresState.Running || one.Report.ReplicationState == ReplicationState.Archive)
             || problems.Any(static one => one.Code == FaultTolerance.Code || ConditionCatalog.Of(one.Code).Severity == Severity.Critical);
         return situation with
         {

@@ -19,7 +19,10 @@ internal sealed record LeaderOutage(string Headline, string Outlook = "")
         if (state.Settings.ClusterStopped)
             return new($"{stopped}the cluster was stopped with stop-cluster", "To start it, run 'patroni-raft start-cluster'.");
         if (state.Restored is { } restored)
-            return new($"{stopped}{restored.Name} was restored by hand", "The cluster waits until an operator keeps or undoes the restore.");
+        {
+            return new($"{stopped}the data of {restored.Name} was restored",
+                "The cluster waits until an operator keeps or undoes the restore.");
+        }
         if (Holder(state) is not { Presence: MemberPresence.Alive, Report: var report }) return WhenAbsent(state, leader, stopped);
         if (report.State != PostgresState.Running)
         {
@@ -27,7 +30,10 @@ internal sealed record LeaderOutage(string Headline, string Outlook = "")
                 StaysStopped(state) ? "The cluster is paused, so the agent does not start PostgreSQL, and no failover follows." : "");
         }
         if (state is { Settings.Pause: true, IsStandbyCluster: false } && report.Role == PostgresRole.Replica)
-            return new($"{stopped}PostgreSQL on the leader {leader} runs as a standby", "The cluster is paused, so the agent does not promote it.");
+        {
+            return new($"{stopped}PostgreSQL on the leader {leader} runs as a standby",
+                "The cluster is paused, so the agent does not promote it.");
+        }
         return BlockingProblem(conditions, leader) is { } problem ? new($"{stopped}{problem.Describe()}") : null;
     }
 
@@ -54,7 +60,8 @@ internal sealed record LeaderOutage(string Headline, string Outlook = "")
     /// <summary>During a pause, PostgreSQL outlives its agent. Only the replicas show whether it still runs.</summary>
     private static LeaderOutage WhenAbsent(ClusterState state, NodeName leader, string stopped)
     {
-        if (!state.Lease!.Unbounded) return new($"the leader {leader} is not reporting", "A leader election starts when its lease expires.");
+        if (!state.Lease!.Unbounded)
+            return new($"the leader {leader} is not reporting", "A leader election starts when its lease expires.");
         if (DirectReplicas(state).FirstOrDefault(IsConnected) is { } replica)
         {
             return new($"the agent of the leader {leader} is not reporting, but {replica.Name} still streams from its PostgreSQL",

@@ -78,7 +78,8 @@ public static class Situations
             reasons.Add($"the cluster is stopped: {lease.Holder} stays the leader, and starts again when you run 'patroni-raft start-cluster'");
         else if (lease.Unbounded)
             reasons.Add(state.Settings.Pause
-                ? $"the cluster is paused and the lease of {lease.Holder} does not expire: there is no automatic failover until you run 'patroni-raft resume'"
+                ? $"the cluster is paused and the lease of {lease.Holder} does not expire: there is no automatic failover"
+                    + (LeaderOutage.Holder(state) is { Presence: MemberPresence.Alive } ? " until you run 'patroni-raft resume'" : "")
                 : $"the cluster was resumed, but {lease.Holder} still has the non-expiring lease of the cluster pause. "
                     + $"If {lease.Holder} is down, make sure that its PostgreSQL is stopped and run 'patroni-raft raft expire {lease.Holder}'");
         else if (age >= lease.TtlMs)

@@ -19,13 +19,14 @@ public sealed class ConsoleOutageTests
             await browser.OpenAsync(third.ApiUrl + "/ui/");
             await browser.ShowsAsync("#headline.good", "asynchronous: .* a failover can lose the latest commits");
 
-            await FallBehindAsync(cluster, browser, first, [second, third]);
+            await FallBehindAsync(cluster, browser, first, [third, second]);
             await LoseHostInPauseAsync(cluster, browser, first, second);
             await LosePostgresInPauseAsync(cluster, browser, second, third);
             await LoseQuorumAsync(cluster, browser, second, third);
             Assert.Empty(browser.Errors);
         });
 
+    /// <summary>The last replica gets the most WAL, so that the other can follow it during a pause, without a rewind.</summary>
     private static async Task FallBehindAsync(TestCluster cluster, Browser browser, TestNode primary, TestNode[] replicas)
     {
         // The replicas must not reconnect and catch up, however long the next steps take.
@@ -33,6 +34,7 @@ public sealed class ConsoleOutageTests
         foreach (TestNode replica in replicas)
         {
             await Wait.UntilAsync($"{replica.Name} to reload", async () => await replica.TrySqlAsync("SHOW wal_receiver_timeout") is "0");
+            await primary.ReceivedAsync(replica);
             await primary.SuspendSenderAsync(replica);
         }
         await primary.SqlAsync("CREATE TABLE unreplicated AS SELECT generate_series(1, 3000)");

@@ -28,6 +28,8 @@ public sealed class ProductionConsoleTests
         File.Move(witness.File + ".gone", witness.File);
         await Wait.UntilAsync("the end of the problem", async () => !(await a.GetAsync("/cluster")).Body.Contains("agent.start-files"));
 
+        // The security policy of the open page would refuse the new member.
+        await browser.OpenAsync("about:blank");
         await cluster.MustAsync(["join", await cluster.TokenAsync(a), .. cluster["b"].Options]);
         await FailOverInPauseAsync(cluster, browser, a, cluster["b"]);
         Assert.Empty(browser.Errors);

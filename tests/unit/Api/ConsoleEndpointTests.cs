@@ -167,6 +167,18 @@ public sealed partial class ConsoleEndpointTests
     }
 
     [Fact]
+    public async Task Cascading_replica_has_an_upstream_and_an_absent_one_has_no_lag()
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        async Task<JsonNode> TakeoverAsync() => JsonNode.Parse((await api.SendAsync("GET", "/explain")).Text)!["takeover"]!;
+        api.Node.Do(new TouchMember(RecordedCluster.Name(2), RecordedCluster.Report(2) with { TagsJson = """{"replicatefrom":"node1"}""" }));
+        Assert.Equal("node1", (string?)(await TakeoverAsync())[1]!["upstream"]);
+        api.Node.Do(new ExpireMember(RecordedCluster.Name(1), api.Node.Cluster.State.Members[RecordedCluster.Name(1)].LastTouchIndex));
+        JsonNode after = await TakeoverAsync();
+        Assert.Equal((null, null), ((long?)after[0]!["lag"], (string?)after[1]!["upstream"]));
+    }
+
+    [Fact]
     public void Sample_without_a_quorum_has_no_positions()
     {
         var trend = new Trend();

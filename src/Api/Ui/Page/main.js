@@ -132,7 +132,8 @@ function showNotices({ cluster, explain }) {
   const address = cluster.members.map(one => ownStatus.get(one.name)?.client_address).find(Boolean);
   show(byId('notices'),
     healthOf(explain.now) === 'Critical' && el('ul.notice.bad', { 'data-key': 'now' },
-      explain.now.reasons.toSorted((a, b) => isStep(b) - isStep(a)).map(reason => el('li', null, isStep(reason) ? el('strong', null, reason) : reason))),
+      explain.now.reasons.toSorted((a, b) => isStep(b) - isStep(a))
+        .map(reason => el('li', null, isStep(reason) ? el('strong', null, reason) : reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
     otherConditions(cluster).map(one => el(conditionTag(one), { 'data-key': conditionKey(one) }, conditionText(one))),
     address && el('p.notice', { 'data-key': 'address' }, `Address for applications: ${address}`),

@@ -3,6 +3,8 @@
 const home = new URL('..', location.href).href;
 let at = home;
 let others = [];
+/** The page's security policy admits only the nodes that the cluster had when the page was loaded. */
+let admitted = null;
 /** Those of them without PostgreSQL: they cannot check parameters, and refuse changes of them. */
 let witnesses = [];
 /** none: the API asks for no credentials; wanted; given; refused: this address may only read; unknown and asked until the API said so. */
@@ -60,6 +62,7 @@ const urlOf = peer => new URL(apiOf(peer).replace(/\/*$/, '/'), home).href;
 
 function rememberOthers(state) {
   others = Object.values(state.peers).map(urlOf);
+  admitted ??= others;
   witnesses = Object.values(state.peers).filter(peer => peer.kind === 'witness').map(urlOf);
 }
 
@@ -103,7 +106,8 @@ const answers = url => fetch(url + 'liveness', { method: 'HEAD', mode: 'no-cors'
  * at all, as behind a tunnel, that tells nothing: then it is undefined.
  */
 async function askEverybody(peers) {
-  const asked = await Promise.all(Object.entries(peers).map(async ([name, peer]) => ({ name, url: urlOf(peer), up: await answers(urlOf(peer)) })));
+  const asked = await Promise.all(Object.entries(peers).filter(([, peer]) => admitted.includes(urlOf(peer)))
+    .map(async ([name, peer]) => ({ name, url: urlOf(peer), up: await answers(urlOf(peer)) })));
   const reaches = asked.some(one => one.up && one.url !== at);
   return Object.fromEntries(asked.map(one => [one.name, one.up || (reaches ? false : undefined)]));
 }
