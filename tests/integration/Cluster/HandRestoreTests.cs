@@ -66,7 +66,8 @@ public sealed class HandRestoreTests(SharedCluster shared) : IClassFixture<Share
         await cluster.PauseAsync(true);
         await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", primary.DataDirectory, "-w", "stop");
         await RestoreAsync(cluster, primary, backup, stops: false);
-        await Wait.UntilAsync("the restore to be found", async () => (await primary.GetAsync("/explain")).Json?["now"]?["next_steps"] is not null);
+        await Wait.UntilAsync("the restore to be found", async () =>
+            (await primary.GetAsync("/explain")).Body.Contains("keep the restored data", StringComparison.Ordinal));
         Assert.False(await primary.IsPrimaryAsync());
         Assert.Equal(0L, await cluster.DataNodes.First(node => node != primary).SqlAsync("SELECT count(*) FROM orders"));
 
