@@ -32,6 +32,8 @@ public static class NodeFailures
         if (view is { Data: UnusableData unusable, Server: ServerStopped, Memory.Disks.IsTroubled: false }) return unusable.Reason;
         if (failing is { } found) return $"{found.what}: {RetryRules.WhyLater(view, found.kind)}";
         if ((view.Verdict.Find(DataFinding.Restored)?.Reason ?? RevertDecisions.WhyNotElectable(view)) is { } reverted) return reverted;
+        // A starting agent replays its Raft log, in which it can find a pause or a role that has long ended.
+        if (!view.StateIsCurrent) return null;
         if (WhyStoppedInPause(view) is { } paused) return paused;
         if (StandbyClusterDecisions.IsCutOffFromRemote(view))
             return $"no WAL arrives from the remote primary{(view.Observed.Remote.Problem.Length > 0 ? $" ({view.Observed.Remote.Problem})" : "")}; check the remote primary and the network";

@@ -19,7 +19,7 @@ internal static class NodeNotes
     {
         ProblemList found = ProblemList.Of(
         [
-            StallRules.Note(view) is { } stall ? new(ProblemCodes.Stalled, stall) : null,
+            view.StateIsCurrent && StallRules.Note(view) is { } stall ? new(ProblemCodes.Stalled, stall) : null,
             view.Server is ServerRefusing refusing ? new(ProblemCodes.RefusesAgent, refusing.Reason) : null,
             RestoreCommandRules.Problem(view),
             decision.IsTrouble ? new(decision.Rule.Id, decision.Reason) : null,

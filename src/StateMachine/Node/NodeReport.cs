@@ -193,7 +193,7 @@ internal static class NodeReport
             UnusableData when world.Upgrade.Stage >= UpgradeStage.Converting => PostgresState.Stopped,
             UnusableData when UnreadDataRules.IsAwaited(world) => PostgresState.Starting,
             // In pause people start and stop it as they like, and by which signal is their business.
-            PresentData when world.State.Settings.Pause => PostgresState.Stopped,
+            PresentData when world is { StateIsCurrent: true, State.Settings.Pause: true } => PostgresState.Stopped,
             // The control file of a fresh copy is that of a running server.
             PresentData when known.Actions.Last is { Succeeded: true, Kind: ActionKind.Clone or ActionKind.Rewind } => PostgresState.Stopped,
             PresentData => PostgresState.Crashed,
