@@ -1,5 +1,5 @@
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Stalls;
 
 namespace Patroni.Raft.Simulation;
 
@@ -33,7 +33,7 @@ internal sealed class PortMonitor(World world, SimNode node)
         }
         int began = series;
         PortAnswer first = AnswerOf(world.NodeOf(now.Leader)!);
-        Later(first == PortAnswer.Silent ? StallRules.SilenceMs : 1, () =>
+        Later(first == PortAnswer.Silent ? StallLimits.SilenceMs : 1, () =>
         {
             PortAnswer answer = first == PortAnswer.Silent ? AnswerOf(world.NodeOf(now.Leader)!) : first;
             if (answer != Latest.Answer) node.Wake();

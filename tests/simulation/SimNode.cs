@@ -274,7 +274,7 @@ internal sealed class SimNode : SimHost
             IsOutdated = fencing,
             ExchangesData = executor.Running?.ExchangesData == true,
             Preparation = checkpoints.Preparation,
-            Interrupts = executor.Running is PromoteAction && Pg.PromoteAt != long.MaxValue,
+            Interrupts = executor.Running is RestartAction || (executor.Running is PromoteAction && Pg.PromoteAt != long.MaxValue),
         },
         Slots = new() { All = Pg.Slots.Look(), Horizons = horizons.Latest },
         Bootstrap = new()

@@ -7,7 +7,6 @@ using Patroni.Raft.Postgres.Rehearsals;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -22,7 +21,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
 {
     /// <summary>An overloaded server answers late. Attempts overlap, so that a late answer counts and a repaired network is noticed at once.</summary>
     private static readonly TimeSpan AttemptLimit = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(StallRules.SilenceMs), RetryPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(StallLimits.SilenceMs), RetryPause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>A login costs several times the processor time of a probe.</summary>
     private const long LoginIntervalMs = 30_000;
@@ -96,7 +95,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         if (attempts.IsCompletedSuccessfully && await attempts is var results && !results.Contains(PortAnswer.Silent))
             return new(now.Target.Epoch, results.Contains(PortAnswer.Failed) ? PortAnswer.Failed : PortAnswer.Refused);
         // The postmaster has forked, and the new backend may only be slow to start. A later probe counts its answer.
-        unansweredSinceMs ??= BootClock.NowMs - StallRules.SilenceMs;
+        unansweredSinceMs ??= BootClock.NowMs - StallLimits.SilenceMs;
         if (after?.Ticks == before?.Ticks && after?.Faults != before?.Faults && BootClock.NowMs - unansweredSinceMs < QueryTimeout.SlowLogin.TotalMilliseconds)
             return new(now.Target.Epoch, PortAnswer.Answered);
         // A storm of connections can crowd the probe out of the queue while the postmaster works through it.

@@ -9,6 +9,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 
@@ -79,7 +80,8 @@ internal sealed partial class NodeDriver(
     }
 
     private void SettleRestart(NodeSnapshot published) => parts.Requests.Change(requests => requests.Settle(published.Report.State,
-        leads: published.State.Leader == published.Self, published.IsPrimary(BootClock.NowMs), answers: published.Postgres is not null, published.Refusal));
+        leads: published.State.Leader == published.Self, published.IsPrimary(BootClock.NowMs), answers: published.Postgres is not null, published.Refusal,
+        RestartWarnings.Unapplied(published.Report)));
 
     /// <summary>Brings a changed configuration, dynamic or local, into force when the core lets it: the look of this turn sees the new one.</summary>
     private void Configure(ClusterState state, Observation seen)

@@ -44,7 +44,9 @@ public sealed record MemberDetails(
     string? Note = null,
     [Doc(MemberDetails.ProblemsDoc)] IReadOnlyList<ProblemInfo>? Problems = null,
     ModeInfo? Maintenance = null,
-    ModeInfo? Fence = null)
+    ModeInfo? Fence = null,
+    [Doc("Why another member must restart first, for a pending parameter.")] string? RestartOrder = null,
+    [Doc("That commits wait during a restart of this member.")] string? RestartImpact = null)
 {
     internal const string VoterDoc = "false on a non-voter; absent otherwise.";
     internal const string ProblemsDoc = "Current problems of a member, most important first. Absent if there are none.";

@@ -8,6 +8,8 @@ using Patroni.Raft.StateMachine.Assessment;
 using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -102,7 +104,10 @@ internal static class ClusterDocument
         bool hasTimeline = report.Timeline.IsKnown && (silence is not null
             || report.State is PostgresState.Running or PostgresState.Stopped or PostgresState.Crashed or PostgresState.StartFailed);
         bool isNonVoter = state.IsNonVoter(member.Name);
-        bool hasDetails = report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside || isNonVoter;
+        string? order = silence is null ? RestartWarnings.Order(state, member) : null;
+        string? impact = silence is null ? OnlyStandby.Warning(state, member) : null;
+        bool hasDetails = report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside || isNonVoter
+            || order is not null || impact is not null;
         // A node that is cut off knows its own position, but not the leader's.
         bool hasLag = !IsolatedView.AreOthersUnknown(snapshot);
         Lag? LagOf(Lsn lsn) => member.Name == leader ? null : new(lsn.IsValid && hasLag ? Lsn.Lag(lsn, leaderLsn) : null);
@@ -132,6 +137,8 @@ internal static class ClusterDocument
                 Note: Omitted.IfEmpty(report.Note),
                 Problems: ProblemsDocument.Build(problems),
                 Maintenance: ModeDocument.Build(member.Maintenance),
-                Fence: ModeDocument.Build(member.Fence)));
+                Fence: ModeDocument.Build(member.Fence),
+                RestartOrder: order,
+                RestartImpact: impact));
     }
 }

@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Operations;
 using Command = System.CommandLine.Command;
 
@@ -105,6 +106,11 @@ internal static partial class RestartVerb
             terminal.Error.WriteLine($"Warning: {wrong}. 'restart --rolling --pending' uses the right order.");
         }
 
+        foreach (var impact in chosen.Select(name => MemberSelection.Find(view, name).Raft?.RestartImpact).OfType<string>())
+        {
+            terminal.Error.WriteLine($"Warning: {impact}.");
+        }
+
         Confirm(wish, at, chosen, terminal);
         var version = wish.Version ?? (wish.Force ? "" : terminal.Prompt("Restart if the PostgreSQL version is less than provided (e.g. 9.5.2) ", ""));
         if (version.Length > 0)
@@ -174,6 +180,11 @@ internal static partial class RestartVerb
             409 => $"Failed: another restart is already scheduled on member {member}",
             _ => $"Failed: restart for member {member}, status code={answer.Status}, ({answer.Body})",
         });
+        if (answer.Status == 200 && answer.Body.Trim() is not (RequestTracker.Restarted or ""))
+        {
+            terminal.Error.WriteLine($"Warning: {member}: {answer.Body.Trim()}.");
+        }
+
         return answer is { Status: 200 or 202 } or { Code: ReplyCodes.RestartNotNeeded };
     }
 

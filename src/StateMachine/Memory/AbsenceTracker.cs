@@ -23,6 +23,9 @@ public sealed record AbsenceTracker(long SinceMs)
     /// <summary>Whether no standby of the set has confirmed WAL since PostgreSQL was started or promoted.</summary>
     public bool IsAfterStart { get; init; }
 
+    /// <summary>Whether an agent has restarted the primary or a standby of the set during the absence.</summary>
+    public bool IsRestart { get; init; }
+
     /// <summary>When a standby of the set was last seen on its way back from a planned stop; 0 if never.</summary>
     public long ReturningMs { get; init; }
 
@@ -44,13 +47,23 @@ public sealed record AbsenceTracker(long SinceMs)
     internal bool IsUnreached(NodeName node) =>
         Contacts.GetValueOrDefault(node) is { Kind: not ContactKind.Accepted } failed && failed.BeganMs >= QuorumSinceMs;
 
-    /// <summary>Whether the member is starting or about to start, after a clean stop that its agent has outlived.</summary>
+    /// <summary>
+    /// Whether the member is starting or about to start, after a clean stop that its agent has outlived. After a restart,
+    /// a running standby counts too, because it connects only when it has replayed the WAL that it has.
+    /// </summary>
     internal bool IsReturning(ClusterState state, Member member, long nowMs) =>
-        IsAfterStart && member.Presence == MemberPresence.Alive
+        (IsAfterStart || IsRestart) && member.Presence == MemberPresence.Alive
         && !(IsUnreached(member.Name) && nowMs - SinceMs >= StandbyPulse.SilenceMs)
         && member.Report.CanBeSynchronous && !WasReplacedUnplanned(state, member) && !CannotStart(member.Report)
-        && member.Report is { State: PostgresState.Stopping or PostgresState.Stopped or PostgresState.Starting }
-            or { State: PostgresState.Restarting } or { State: PostgresState.Running, Role: PostgresRole.Primary };
+        && member.Report.State switch
+        {
+            PostgresState.Stopping or PostgresState.Stopped or PostgresState.Starting or PostgresState.Restarting => true,
+            PostgresState.Running => IsRestart || member.Report.Role == PostgresRole.Primary,
+            _ => false,
+        };
+
+    private static bool IsRestarting(Member member) =>
+        member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Restarting };
 
     private static bool CannotStart(MemberReport report) => report.DiskTrouble.Length > 0
         || report.Findings.Has(NodeRule.FollowStartFailed.Id);
@@ -67,8 +80,12 @@ public sealed record AbsenceTracker(long SinceMs)
     {
         ClusterState state = world.State;
         if (state.Leader != world.Self || state.Sync.Standbys.Length <= state.Sync.Quorum) return null;
-        if (world.Server is ServerUnresponsive or ServerRefusing) return known;
-        if (world.Server is not PrimaryServer) return new(world.NowMs) { IsAfterStart = true };
+        if (world.Action is { Running: ActionKind.Restart }) return new(world.NowMs) { IsAfterStart = true, IsRestart = true };
+        // A look from before the restart still shows the standby's old connection.
+        if (world.Server is ServerUnresponsive or ServerRefusing || (known is { IsRestart: true } && world.Action.IsOutdated))
+            return known;
+        if (world.Server is not PrimaryServer)
+            return new(world.NowMs) { IsAfterStart = true, IsRestart = known is { IsRestart: true } };
         Member[] members = [.. state.Sync.Standbys.Select(one => state.Members.GetValueOrDefault(one.Node)).OfType<Member>()];
         bool Confirms(Member member) => pulses.GetValueOrDefault(member.Name)?.SilentMs < StandbyPulse.TriedFromMs;
         // A standby that has just connected may not have reported its start yet.
@@ -81,6 +98,7 @@ public sealed record AbsenceTracker(long SinceMs)
         next = next with
         {
             QuorumSinceMs = next.QuorumSinceMs ?? (renewedMs >= askedMs ? renewedMs : null),
+            IsRestart = next.IsRestart || members.Any(IsRestarting),
             WasCutOff = next.WasCutOff || isLate,
             Contacts = next.Contacts.SetItems(world.Sync.Contacts.Select(static one => KeyValuePair.Create(one.Node, one))),
         };

@@ -13,6 +13,9 @@ public sealed record RequestAnswer(bool Succeeded, string Message);
 /// </summary>
 public sealed record RequestTracker
 {
+    /// <summary>Patroni's answer to a restart that has done all that it was meant to do.</summary>
+    public const string Restarted = "restarted successfully";
+
     /// <summary>A member whose re-clone failed works as before, so the problem does not last until the next request.</summary>
     private const long ProblemMs = 600_000;
 
@@ -117,14 +120,17 @@ public sealed record RequestTracker
     /// <param name="isPrimary">Whether the member passes <c>/primary</c>.</param>
     /// <param name="answers">Whether PostgreSQL answers the agent.</param>
     /// <param name="refusal">Why PostgreSQL refuses the agent, or an empty string.</param>
-    public RequestTracker Settle(PostgresState state, bool leads, bool isPrimary, bool answers, string refusal) => Restart switch
+    /// <param name="unapplied">Why a standby has kept old values of settings, or null.</param>
+    public RequestTracker Settle(
+        PostgresState state, bool leads, bool isPrimary, bool answers, string refusal, string? unapplied = null) => Restart switch
     {
         not { HasEnded: true } => this,
         { Failure: { } failure } => AnswerRestart(false, $"restart failed: {failure}"),
         _ when state != PostgresState.Running => AnswerRestart(false, "restart failed: PostgreSQL is not running; see the PostgreSQL log"),
         // Most restarts are meant to apply the very settings that PostgreSQL rejected.
         var ended when (ended.AsPrimary ? isPrimary : answers) =>
-            AnswerRestart(ended.RejectedSettings is null, ended.RejectedSettings ?? "restarted successfully"),
+            AnswerRestart(ended.RejectedSettings is null, ended.RejectedSettings
+                ?? (unapplied is null || ended.AsPrimary ? Restarted : $"restarted, but {unapplied}")),
         { AsPrimary: true } when !leads => AnswerRestart(false, "restart failed: this node lost the leader role during the restart"),
         _ => refusal.Length > 0 ? AnswerRestart(false, $"PostgreSQL was restarted: {refusal}") : this,
     };

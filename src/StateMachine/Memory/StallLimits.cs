@@ -8,6 +8,9 @@ namespace Patroni.Raft.StateMachine.Memory;
 /// <summary>The conditions and time limits by which a stall of the leader is measured.</summary>
 public static class StallLimits
 {
+    /// <summary>A probe counts as unanswered after this time. A later answer still counts as an answer.</summary>
+    public const long SilenceMs = 1_500;
+
     internal const long ShortestDefaultMs = 15_000, LongestIntervalMs = 5_000, ReportAfterMs = 3_000, BackoffWindowMs = 600_000, EarlyCrashMs = 30_000;
 
     internal const int Crashes = 5, LongestBackoff = 4;
@@ -19,6 +22,9 @@ public static class StallLimits
 
     /// <summary>The standbys must have reported a lost primary before the primary drops a silent synchronous standby, which takes a ttl.</summary>
     internal static long IntervalMs(DynamicConfiguration settings) => Math.Min(settings.TtlMs / 4, LongestIntervalMs);
+
+    /// <summary>How long a stall can last before its first sign: the pause between two probes, and the wait for an answer.</summary>
+    internal static long UnnoticedMs(DynamicConfiguration settings) => IntervalMs(settings) + SilenceMs;
 
     /// <summary>The members that probe the leader and still report.</summary>
     internal static IEnumerable<Member> Witnesses(ClusterState state) => state.Members.Values.Where(member =>

@@ -62,9 +62,7 @@ internal sealed class RollingRestartOrder(ClusterState state, RollingRestartPara
         state.Settings.SynchronousMode != SynchronousMode.Off && replica.Name != Leader.Name && CanBeSynchronous(replica)
         && Substitutes(replica.Name) < state.Settings.SynchronousNodeCount;
 
-    private bool CanBeSynchronous(Member member) =>
-        member.Report is { CanBeSynchronous: true, Tags: { NoStream: false } tags }
-        && (tags.ReplicateFrom is not { } source || source == Leader.Name || !state.Members.ContainsKey(source));
+    private bool CanBeSynchronous(Member member) => OnlyStandby.CanBeSynchronous(state, member);
 
     private bool CouldLead(Member member) =>
         Takeover.Judge(state, member, TakeoverPurpose.InPrinciple).IsEligible && !member.Report.Tags.NoStream

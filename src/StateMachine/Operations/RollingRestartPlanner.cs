@@ -202,7 +202,10 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
                 yield return CollationRules.Warning(member.Name.Value);
         }
         foreach (Member member in restarts.Distinct().Where(order.IsIrreplaceable))
-            yield return $"commits have fewer synchronous standbys than synchronous_node_count while {member.Name} restarts";
+        {
+            yield return OnlyStandby.Warning(state, member)
+                ?? $"commits have fewer synchronous standbys than synchronous_node_count while {member.Name} restarts";
+        }
         foreach (Member member in state.Members.Values.Except(order.Members))
             yield return $"{member.Name} is not restarted, because it is {(member.Fence is null ? "in node maintenance" : "manually fenced")}";
     }

@@ -9,9 +9,6 @@ namespace Patroni.Raft.StateMachine.Stalls;
 /// <summary>When a primary that runs but does not serve its clients is reported, taken out of health checks, and replaced.</summary>
 public static class StallRules
 {
-    /// <summary>A probe counts as unanswered after this time. A later answer still counts as an answer.</summary>
-    public const long SilenceMs = 1_500;
-
     /// <summary>A sign of a stall is looked at again after this time.</summary>
     internal const long LookMs = 500;
     private const string NoCandidate = "no standby can be elected";

@@ -19,9 +19,6 @@ internal static class LastStandbyRules
     /// </summary>
     public const long LeaveMs = 3_000;
 
-    /// <summary>How long commits wait for a standby that starts after a switchover, or together with the primary.</summary>
-    public const long ReturnMs = 15_000;
-
     /// <summary>
     /// Hosts that are shut down together get their signals at slightly different times. After the shutdown of a primary,
     /// its successor waits this long for its own signal, so that either host can lead when they start again.
@@ -54,7 +51,7 @@ internal static class LastStandbyRules
     /// <summary>In strict mode, an absence can outlast every limit.</summary>
     private static AbsenceTracker? Investigated(NodeView view) =>
         view is { Server: PrimaryServer, Memory.Sync.Absence: { } absence }
-        && view.NowMs - absence.SinceMs < ReturnMs + (2 * view.State.Settings.TtlMs)
+        && view.NowMs - absence.SinceMs < OnlyStandby.ReturnMs + (2 * view.State.Settings.TtlMs)
             ? absence
             : null;
 
@@ -70,7 +67,7 @@ internal static class LastStandbyRules
         long absentMs = view.NowMs - absence.SinceMs, ttlMs = view.State.Settings.TtlMs;
         StandbyPulse? pulse = view.Memory.Sync.Pulses.GetValueOrDefault(member.Name);
         if (member.Fence is not null || DataVerdict.Of(view.State, member.Name).Revokes(DataUse.Confirm) is not null) return false;
-        if (absence.IsReturning(view.State, member, view.NowMs)) return absentMs < ReturnMs;
+        if (absence.IsReturning(view.State, member, view.NowMs)) return absentMs < OnlyStandby.ReturnMs;
         if (HasJustShutDown(view, member)) return true;
         // The member's own report needs no further evidence.
         if (Fitness.WhyUnable(member) is { } reason)
@@ -78,7 +75,7 @@ internal static class LastStandbyRules
         // A standby that confirms WAL is out for another reason, such as its lag.
         if (pulse is { IsSilent: false }) return false;
         long sinceMs = Math.Max(view.Memory.Sync.AbsentSince.GetValueOrDefault(member.Name),
-            Math.Min(absence.ReturningMs, absence.SinceMs + ReturnMs));
+            Math.Min(absence.ReturningMs, absence.SinceMs + OnlyStandby.ReturnMs));
         if (pulse is null && view.NowMs - sinceMs < ReconnectionMs(view.State)) return true;
 
         if (absence.QuorumSinceMs is not { } quorumMs) return absentMs < 2 * ttlMs;
@@ -103,7 +100,7 @@ internal static class LastStandbyRules
         {
             [] => usual,
             [{ Report.IsStreaming: true }] => LongestAbsenceMs,
-            _ => target.IntervalMs + StallRules.SilenceMs + StallRules.LookMs,
+            _ => target.IntervalMs + StallLimits.SilenceMs + StallRules.LookMs,
         };
     }
 }

@@ -82,13 +82,16 @@ internal static class SyncDecisions
 
     /// <summary>
     /// A synchronous standby that is about to go says so, as one with <c>nosync</c>, and gives the primary the time for two turns to put another in its place:
-    /// commits do not wait for it then. The last standby is kept for <see cref="LastStandbyRules.LeaveMs"/> before that.
+    /// commits do not wait for it then. The last standby is kept for <see cref="LastStandbyRules.LeaveMs"/> before that, and
+    /// does not leave for a restart.
     /// </summary>
     internal static Decision? LeaveSetFirst(NodeView view, Decision? decided)
     {
         if (decided is null || !decided.Effects.Any(static effect => effect is RunAction)) return decided;
         if (view is not { Server: StandbyServer { IsStreaming: true }, State.Leadership: Led, Data: PresentData data }
             || !view.State.Sync.Contains(view.Self, data.Incarnation)) return decided;
+        if (view.Memory.Sync.LeavingSinceMs is null && decided.Effects.Any(static effect => effect is RunAction { Action: RestartAction })
+            && OnlyStandby.Is(view.State, view.State.Members[view.Self])) return decided;
         return view.Memory.Sync.LeavingSinceMs is { } since
             && view.NowMs - since >= LastStandbyRules.LeaveMs + (2 * view.State.Settings.LoopWaitMs)
             ? decided

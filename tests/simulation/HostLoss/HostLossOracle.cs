@@ -26,7 +26,8 @@ internal sealed class HostLossOracle(World world)
         foreach (SimNode node in world.Nodes)
         {
             if (!node.HasPostgres) continue;
-            if (node.Pg.IsStreaming || node.Pg.IsWritable) absentSince.Remove(node.Name);
+            // A standby's connection ends when its shutdown begins.
+            if (node.Pg is { IsStreaming: true, State: not Processes.Stopping } || node.Pg.IsWritable) absentSince.Remove(node.Name);
             else absentSince.TryAdd(node.Name, world.Now);
             // A standby is not to blame while it starts after planned work, or while the primary has no network.
             bool isAway = !node.AgentUp || (node.Group != 0 && state.Leader != node.Name);

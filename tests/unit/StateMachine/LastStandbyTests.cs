@@ -94,6 +94,33 @@ public sealed class LastStandbyTests
         Assert.Equal(dueMs, DropsAfterMs());
     }
 
+    [Theory]
+    [InlineData(PostgresState.Restarting, ContactKind.Accepted, 15_000)]
+    [InlineData(PostgresState.Running, ContactKind.Accepted, 15_000)]
+    [InlineData(PostgresState.Restarting, ContactKind.Unreachable, 2_500)]
+    [InlineData(PostgresState.StartFailed, ContactKind.Accepted, 600)]
+    public void A_standby_is_awaited_after_its_restart_unless_it_has_failed(PostgresState next, ContactKind host, long dueMs)
+    {
+        (primary.Connection, primary.Host) = (Link.None, host);
+        primary.Report(static report => report with { State = PostgresState.Restarting, ReplicationState = ReplicationState.None });
+        primary.Run(500);
+        primary.Report(report => report with { State = next });
+        Assert.InRange(DropsAfterMs()!.Value + 500, dueMs, dueMs + 200);
+    }
+
+    /// <summary>A query that blocks the standby's replay also keeps the standby from connecting.</summary>
+    [Theory]
+    [InlineData(ActionKind.Restart, 15_000)]
+    [InlineData(ActionKind.StartPrimary, 4_250)]
+    public void A_running_standby_is_awaited_only_after_an_ordered_restart_of_the_primary(ActionKind start, long dueMs)
+    {
+        (primary.IsStarting, primary.Action, primary.Connection) = (true, start, Link.None);
+        primary.Report(static report => report with { ReplicationState = ReplicationState.None });
+        primary.Run(500);
+        (primary.IsStarting, primary.Action) = (false, null);
+        Assert.InRange(DropsAfterMs()!.Value, dueMs, dueMs + 200);
+    }
+
     [Fact]
     public void A_silent_member_is_not_awaited_after_a_start()
     {

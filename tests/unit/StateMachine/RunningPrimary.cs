@@ -10,9 +10,10 @@ namespace Patroni.Raft.UnitTests.StateMachine;
 /// <summary>The core of the primary "a" beside its only standby "b", with the production timings and a virtual clock.</summary>
 internal sealed class RunningPrimary
 {
+    public const ulong Proposer = 77;
     private const long TurnMs = 100;
     private static readonly NodeName A = new("a"), B = new("b");
-    private readonly NodeCore core = new(A, 77, NodeMemory.Empty);
+    private readonly NodeCore core = new(A, Proposer, NodeMemory.Empty);
     private readonly List<Contact> contacts = [];
     private ExpiryTimers timers = ExpiryTimers.Empty;
     private ulong written = 1000, confirmed = 1000;
@@ -36,6 +37,8 @@ internal sealed class RunningPrimary
     public ContactKind Host { get; set; } = ContactKind.Accepted;
     public bool HasQuorum { get; set; } = true;
     public bool IsStarting { get; set; }
+    public bool IsHung { get; set; }
+    public ActionKind? Action { get; set; }
     public bool IsShuttingDown { get; set; }
     public string Rule { get; private set; } = "";
 
@@ -61,6 +64,7 @@ internal sealed class RunningPrimary
     private void Turn()
     {
         (nowMs, written) = (nowMs + TurnMs, written + 100);
+        Cluster.ClockMs += TurnMs;
         if (Connection == Link.Confirms) confirmed = written;
         ConnectedStandby row = new("b", true, new(confirmed), new(confirmed), new(confirmed)) { SentLsn = new(written) };
         ServerView server = IsStarting
@@ -69,10 +73,13 @@ internal sealed class RunningPrimary
         var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(900));
         NodeView world = Cluster.View(A, server, data).WithNowMs(nowMs).WithIsManaged(true).WithMayBeWritable(true)
             .WithNames(new(Cluster.State.Sync.Standbys.IsEmpty ? "" : "\"b\"", true))
+            .WithRunningAction(Action)
             .WithShutdownRequested(IsShuttingDown).WithContacts([.. contacts]).WithUnderWay(new HashSet<Command>());
         contacts.Clear();
         timers = timers.Observe(Cluster.State, nowMs);
-        NodeOutput output = core.Step(world.Seen(TestCluster.PeerOf("a"), timers, nowMs));
+        NodeObservation seen = world.Seen(TestCluster.PeerOf("a"), timers, nowMs);
+        var probe = new PortProbe(Cluster.Lease.Epoch, IsHung ? PortAnswer.Silent : PortAnswer.Answered);
+        NodeOutput output = core.Step(seen with { UnixNowMs = Cluster.NowMs, Postgres = seen.Postgres with { PortProbe = probe } });
         Rule = output.Decision!.Rule.Id;
         if (output.Effects.Any(static effect => effect is ReachHost)) contacts.Add(new(B, Host, nowMs, nowMs + 1));
         foreach (Proposal proposal in output.Proposals)

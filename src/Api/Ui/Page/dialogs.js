@@ -190,7 +190,8 @@ function restart(one) {
   openDialog(`Restart ${one.name}`,
     isLeader(one) ? [el('p', null, followsSite() ? 'All sessions are disconnected, and replication from the remote primary stops until PostgreSQL is back. If the start fails, an eligible replica takes over:'
       : 'All sessions are disconnected, and writes are unavailable until PostgreSQL is back. For a shorter outage, switch over first. If the start fails, an eligible replica takes over:'), candidates(one.name)]
-      : el('p', null, `Sessions on ${one.name} are disconnected. The primary keeps accepting writes${/sync|quorum/.test(one.role) ? ', but commits may wait until this synchronous standby is replaced' : ''}.`),
+      : el('p', null, `Sessions on ${one.name} are disconnected. The primary keeps accepting writes${/sync|quorum/.test(one.role) && !one.raft?.restart_impact ? ', but commits may wait until this synchronous standby is replaced' : ''}.`),
+    [one.raft?.restart_impact, one.raft?.restart_order].map(text => text && el('p.notice.warn', null, `Warning: ${text}.`)),
     below.length > 0 && el('p', null, `${below.join(', ')} ${below.length > 1 ? 'stream' : 'streams'} from ${one.name}, so replication is interrupted.`),
     confirmation(one.name, 'Restart', reason => askMember(one, 'restart', reason)));
 }
