@@ -29,6 +29,8 @@ public static partial class ClusterStateMachine
             RenewedBy = context.Id,
             OwnRenewal = true,
             Unbounded = c.Unbounded,
+            IsParked = c.IsParked,
+            Outage = OutageAfter(lease, c),
             KnownLsn = Lsn.Max(lease.KnownLsn, c.KnownLsn),
             Slots = c.Slots,
             Pledges = null,
@@ -39,6 +41,13 @@ public static partial class ClusterStateMachine
         // Who can still commit to the log is no primary that is gone.
         if (lease.Pledges is not null) context.Record(rule, new PledgesWithdrawn(c.Node, c.Epoch));
         return context.Accept();
+    }
+
+    private static PrimaryOutage? OutageAfter(LeaderLease lease, RenewLeader c)
+    {
+        if (c.ServedUnixMs is not { } served) return null;
+        PrimaryOutage known = lease.Outage ?? new(lease.RenewedUnixMs, lease.RenewedUnixMs);
+        return served == 0 ? known : known with { ServedUnixMs = served };
     }
 
     private static Outcome Release(ApplyContext context, ReleaseLeader c)
@@ -54,7 +63,9 @@ public static partial class ClusterStateMachine
     {
         if (context.Ask(ClusterTrigger.Expire) is { } refusal) return refusal;
         LeaderLease lease = context.State.Lease!;
-        Grounds why = c.Force ? Why.ExpiredByOperator.Of(lease.Holder) : Why.NotRenewed.Of(lease.Holder, lease.TtlMs);
+        Grounds why = c.Force ? Why.ExpiredByOperator.Of(lease.Holder)
+            : lease.IsParked ? Why.NotReturned.Of(lease.Holder)
+            : Why.NotRenewed.Of(lease.Holder, lease.TtlMs);
         // An operator's failover that waited for the dead leader's lease goes to the node that it names.
         OpenVacancy(context, ClusterTrigger.Expire, lease, VacancyReason.LeaseExpired, why, default, WaitingCandidate(context), c.By);
         return context.Accept();
@@ -77,6 +88,7 @@ public static partial class ClusterStateMachine
             TtlMs = lease.TtlMs,
             Sync = context.State.Sync,
             Paused = context.State.Settings.Pause,
+            Outage = lease.Outage,
         });
     }
 

@@ -60,7 +60,7 @@ public static partial class ClusterStateMachine
         CommandTag.DeclineElection => Decline(context, (DeclineElection)c),
         CommandTag.WithdrawFromElection => Withdraw(context, (WithdrawFromElection)c),
         CommandTag.CloseElection => Close(context),
-        CommandTag.RenewLeader => Renew(context, (RenewLeader)c),
+        CommandTag.RenewLeader or CommandTag.RenewIdleLeader => Renew(context, (RenewLeader)c),
         CommandTag.ReleaseLeader => Release(context, (ReleaseLeader)c),
         CommandTag.ExpireLeader => Expire(context, (ExpireLeader)c),
         CommandTag.ReportPromoted or CommandTag.ReportPromotedWithHistory => Promoted(context, (ReportPromoted)c),

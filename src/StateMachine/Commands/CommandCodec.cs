@@ -117,6 +117,7 @@ public static class CommandCodec
         CommandTag.WithdrawFromElection => WithdrawFromElection.Read(ref r),
         CommandTag.CloseElection => CloseElection.Read(ref r),
         CommandTag.RenewLeader => RenewLeader.Read(ref r),
+        CommandTag.RenewIdleLeader => RenewLeader.ReadIdle(ref r),
         CommandTag.ReleaseLeader => ReleaseLeader.Read(ref r),
         CommandTag.ExpireLeader => ExpireLeader.Read(ref r),
         CommandTag.ReportPromoted => ReportPromoted.Read(ref r),

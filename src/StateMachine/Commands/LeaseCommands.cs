@@ -9,7 +9,7 @@ namespace Patroni.Raft.StateMachine.Commands;
 /// <param name="Epoch">The leadership.</param>
 /// <param name="Node">The holder.</param>
 /// <param name="TtlMs">The ttl to be in force from now on, in milliseconds.</param>
-/// <param name="Unbounded">Whether the lease needs no renewals from now on (pause).</param>
+/// <param name="Unbounded">Whether the lease needs no renewals from now on, in a pause or a stopped cluster.</param>
 /// <param name="KnownLsn">The primary's write position; of a holder that writes nothing, how far the cluster's WAL is known to go.</param>
 /// <param name="Slots">Positions of replication slots, sorted by name.</param>
 public sealed record RenewLeader(
@@ -18,6 +18,7 @@ public sealed record RenewLeader(
     /// <summary>Equal when the positions are: an equal proposal that is under way is not made twice.</summary>
     public bool Equals(RenewLeader? other) =>
         other is not null && Epoch == other.Epoch && Node == other.Node && TtlMs == other.TtlMs && Unbounded == other.Unbounded && KnownLsn == other.KnownLsn
+        && IsParked == other.IsParked && ServedUnixMs == other.ServedUnixMs
         && LastRenewalIndex == other.LastRenewalIndex && Slots.AsSpan().SequenceEqual(other.Slots.AsSpan());
 
     /// <inheritdoc/>
@@ -29,14 +30,27 @@ public sealed record RenewLeader(
     /// </summary>
     public long LastRenewalIndex { get; init; }
 
-    internal override CommandTag Tag => CommandTag.RenewLeader;
+    /// <inheritdoc cref="LeaderLease.IsParked"/>
+    public bool IsParked { get; init; }
+
+    /// <summary>
+    /// Null while the primary serves clients. Otherwise when it last did, in Unix milliseconds, or 0 if this agent has
+    /// not seen it serve.
+    /// </summary>
+    public long? ServedUnixMs { get; init; }
+
+    internal override CommandTag Tag => IsParked || ServedUnixMs is not null ? CommandTag.RenewIdleLeader : CommandTag.RenewLeader;
 
     internal override void Write(WireWriter w)
     {
         w.Epoch(Epoch).Node(Node).Int64(TtlMs).Bool(Unbounded).UInt64(KnownLsn.Value);
         w.List(Slots, static (w, slot) => w.Text(slot.Name).UInt64(slot.Position.Value));
         w.Int64(LastRenewalIndex);
+        if (Tag == CommandTag.RenewIdleLeader) w.Bool(IsParked).OptionalInt64(ServedUnixMs);
     }
+
+    internal static RenewLeader ReadIdle(ref WireReader r) =>
+        Read(ref r) with { IsParked = r.Bool(), ServedUnixMs = r.OptionalInt64() };
 
     internal static RenewLeader Read(ref WireReader r) =>
         new(r.Epoch(), r.Node(), r.Int64(), r.Bool(), new(r.UInt64()), r.List(12, static (ref r) => new SlotPosition(r.Text(), new(r.UInt64()))))

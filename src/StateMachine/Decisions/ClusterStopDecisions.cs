@@ -8,8 +8,9 @@ namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// Stops PostgreSQL on all members for <c>stop-cluster</c>. The leader stops first, so that the standbys receive all WAL. It then
-/// keeps a lease that does not expire, so the agents can stop and start in any order, and the same primary starts again in place.
-/// If the leader fails before that, the usual failover takes place, and the new leader stops.
+/// parks its lease, so the agents can stop and start in any order, and the same primary starts again in place. If the leader
+/// fails before that, the usual failover takes place, and the new leader stops. If it fails later, the failover follows
+/// <see cref="LeaderLease.ReturnMs"/> after <c>start-cluster</c>.
 /// </summary>
 internal static class ClusterStopDecisions
 {
@@ -27,8 +28,8 @@ internal static class ClusterStopDecisions
             return Decision.Do(NodeRule.OperatorFenceRefused, $"{Reason}; {Next}", new RefuseRequest($"{Reason}; {Next}"));
         if (view.Server is ServerStopped) return Decision.Wait(NodeRule.OperatorClusterStopped, $"{Reason}; {Next}");
         bool isLeader = lease.Holder == view.Self;
-        bool hasLeaderStopped = lease.Unbounded
-            && view.State.Members.GetValueOrDefault(lease.Holder)?.Report.State is not (PostgresState.Running or PostgresState.Stopping);
+        bool hasLeaderStopped = lease.IsParked || (lease.Unbounded
+            && view.State.Members.GetValueOrDefault(lease.Holder)?.Report.State is not (PostgresState.Running or PostgresState.Stopping));
         return isLeader || hasLeaderStopped
             ? Decision.Do(NodeRule.OperatorFence, $"{Reason}; stopping PostgreSQL", new RunAction(new StopAction(isLeader)))
             : Decision.Wait(NodeRule.OperatorClusterStopped, $"{Reason}; waiting for {lease.Holder} to stop first");

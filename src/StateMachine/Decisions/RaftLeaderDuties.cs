@@ -34,7 +34,7 @@ public static class RaftLeaderDuties
         FailsafePromise? promise = null, long unixNowMs = 0, HeldLease? held = null, IReadOnlySet<NodeName>? disconnected = null)
     {
         ImmutableArray<RaftLeaderDuty> duties = [];
-        if (state.Lease is { Unbounded: false } lease && nowMs >= ExpiryMs(lease, clock, nowMs, promise, held))
+        if (state.Lease is { } lease && nowMs >= ExpiryMs(lease, clock, nowMs, promise, held))
             duties = duties.Add(new(new ExpireLeader(lease.Epoch, lease.LastRenewalIndex, false, self), "coordinator.expire-lease"));
         if (state.Leadership is Initializing { Claim: var claim } && nowMs - clock.ClaimAtMs >= claim.TtlMs)
             duties = duties.Add(new(new ExpireInitialization(claim.ClaimIndex, claim.LastRenewalIndex), "coordinator.expire-claim"));
@@ -53,11 +53,18 @@ public static class RaftLeaderDuties
         return duties;
     }
 
+    /// <summary>When a lease is expired. The holder of a parked lease relies on it as on any other, so that end is awaited too.</summary>
+    private static long ExpiryMs(LeaderLease lease, ExpiryTimers clock, long nowMs, FailsafePromise? promise, HeldLease? held) =>
+        !lease.Unbounded ? EndMs(lease, clock, nowMs, promise, held)
+        : lease.IsParked && clock.HolderAwaitedSinceMs is { } sinceMs
+            ? Math.Max(sinceMs + LeaderLease.ReturnMs, EndMs(lease, clock, nowMs, promise, held))
+            : long.MaxValue;
+
     /// <summary>
     /// When a lease is over. Others may have filled it up by promises while there was no quorum: who gave one waits for its end, and so does the holder itself,
     /// whose renewal is on its way.
     /// </summary>
-    private static long ExpiryMs(LeaderLease lease, ExpiryTimers clock, long nowMs, FailsafePromise? promise, HeldLease? held) =>
+    private static long EndMs(LeaderLease lease, ExpiryTimers clock, long nowMs, FailsafePromise? promise, HeldLease? held) =>
         promise?.Covers(lease, nowMs) == true ? promise.UntilMs
         : Math.Max(clock.LeaseAtMs + lease.TtlMs, held is { Unbounded: false } own && own.Epoch == lease.Epoch ? own.FenceStartMs : 0);
 
@@ -71,7 +78,7 @@ public static class RaftLeaderDuties
         ClusterState state, ExpiryTimers clock, long nowMs, long startedMs, FailsafePromise? promise = null, HeldLease? held = null)
     {
         long due = nowMs + state.Settings.TtlMs;
-        if (state.Lease is { Unbounded: false } lease) due = Math.Min(due, ExpiryMs(lease, clock, nowMs, promise, held));
+        if (state.Lease is { } lease) due = Math.Min(due, ExpiryMs(lease, clock, nowMs, promise, held));
         if (state.Leadership is Initializing { Claim: var claim }) due = Math.Min(due, clock.ClaimAtMs + claim.TtlMs);
         if (state.Vacancy is { } vacancy && IsClosable(state, vacancy)) due = Math.Min(due, CloseDueMs(state, vacancy, clock, startedMs, promise));
         return Math.Max(due, nowMs + 1);

@@ -36,12 +36,15 @@ public static class RoutineProposals
         bool first = memory.ProposedEpoch != lease.Epoch;
         // In pause a lease needs no renewals while something runs that may write; an instance that is stopped needs no such protection.
         bool unbounded = (settings.Pause && view.Server is not ServerStopped) || ClusterStopDecisions.KeepsLease(view);
+        bool knowsIdleness = view.State.FeatureLevel >= FeatureLevels.IdleLeaseLevel;
+        bool isParked = knowsIdleness && ClusterStopDecisions.KeepsLease(view);
         // What was proposed before the clock may have stood still proves nothing; the pause is for clocks that are set again and again.
         bool doubted = memory.RenewedAtMs < view.LeaseDoubtedSinceMs && view.NowMs - memory.RenewedAtMs >= DoubtIntervalMs;
         // The last one did not get into the log, and nobody tries it any more: there may be a quorum again.
         bool isLost = view.Observed.Raft.Timers.LeaseAtMs < memory.RenewedAtMs && view.NowMs - memory.RenewedAtMs > settings.RetryTimeoutMs;
         long ttlMs = AgentRestartDecisions.TtlMs(view);
-        bool hasTerms = unbounded == lease.Unbounded && (ttlMs == settings.TtlMs || ttlMs == lease.TtlMs);
+        bool hasTerms = unbounded == lease.Unbounded && isParked == lease.IsParked
+            && (ttlMs == settings.TtlMs || ttlMs == lease.TtlMs);
         bool isAsked = view.Memory.Sync.Absence?.NeedsRenewal(view.NowMs, memory.RenewedAtMs) == true;
         if (!first && !doubted && !isLost && !isAsked
             && view.NowMs - memory.RenewedAtMs < settings.RenewalIntervalMs && hasTerms) return null;
@@ -51,7 +54,12 @@ public static class RoutineProposals
             StandbyServer standby when view.State.IsStandbyCluster => standby.ReachedLsn,
             _ => lease.KnownLsn,
         };
-        return new(lease.Epoch, view.Self, ttlMs, unbounded, last, SlotPositions.Of(view, lease)) { LastRenewalIndex = lease.LastRenewalIndex };
+        return new(lease.Epoch, view.Self, ttlMs, unbounded, last, SlotPositions.Of(view, lease))
+        {
+            LastRenewalIndex = lease.LastRenewalIndex,
+            IsParked = isParked,
+            ServedUnixMs = knowsIdleness && view.Memory.Lease.Service is { IsServing: false } down ? down.ServedUnixMs : null,
+        };
     }
 
     /// <summary>

@@ -24,7 +24,8 @@ internal static class ShutdownDecisions
         if (view.Observed.Agent.ShutdownAtMs is not { } toldMs || view.Server is not ServerStopped || view.IsBusy) return null;
         if (view.State.Lease is not { } lease || lease.Holder != view.Self) return null;
         if (view.NowMs - Math.Max(view.Observed.Raft.Timers.LeaseAtMs, toldMs) < Math.Max(lease.TtlMs, view.State.Settings.TtlMs)) return null;
-        string rest = lease.Unbounded
+        string rest = lease.IsParked ? "This member stays the leader of the stopped cluster"
+            : lease.Unbounded
             ? $"The lease does not expire. To allow a failover when the quorum is back, run: patroni-raft raft expire {view.Self}"
             : "The lease has expired";
         return Decision.Do(NodeRule.ShutdownUnheard, $"PostgreSQL is stopped; the agent exits without releasing the lease, because the Raft group has no quorum. {rest}",

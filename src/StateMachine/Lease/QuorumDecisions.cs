@@ -17,9 +17,10 @@ internal static class QuorumDecisions
     internal static bool IsUnrenewed(NodeObservation world, HeldLease? held) =>
         IsRecordedPrimary(world) && !(held is not null && held.Epoch == world.State.Lease!.Epoch && held.Permits(world.NowMs));
 
+    /// <summary>The holder of a parked lease waits for its renewal. A read-only start would cost the start in place.</summary>
     private static bool IsRecordedPrimary(NodeObservation world) =>
         world is { StateIsCurrent: true, State: { IsStandbyCluster: false, Settings.Pause: false, Leadership: Led led } }
-        && led.Lease.Holder == world.Self && led.Lease.Epoch.Generation == world.State.Generation;
+        && !led.Lease.IsParked && led.Lease.Holder == world.Self && led.Lease.Epoch.Generation == world.State.Generation;
 
     /// <summary>Whether a member has reported a clean stop, and the voters that may still run are no majority.</summary>
     /// <param name="state">The applied state.</param>

@@ -111,6 +111,10 @@ internal static class ClusterGuards
 
     private static ImmutableArray<Guard> Renews =>
     [
+        Leased<RenewLeader>("the feature level supports this form of a renewal", static (asked, _, c) =>
+            c.Tag == CommandTag.RenewIdleLeader && asked.State.FeatureLevel < FeatureLevels.IdleLeaseLevel
+                ? new(OutcomeCode.FeatureLevel, Why.IdleRenewalsLater.Of(asked.State.FeatureLevel, FeatureLevels.IdleLeaseLevel))
+                : null),
         Leased<RenewLeader>("the ttl is positive", static (_, _, c) => c.TtlMs > 0 ? null : new(OutcomeCode.Invalid, Why.LeaseTtl.Of(c.TtlMs))),
         // The log of a group that was formed anew may lack that another node led since: the leadership runs out, and an election finds out who has what.
         Leased<RenewLeader>("the Raft group was not re-created during this lease", static (asked, _, c) =>
@@ -128,8 +132,11 @@ internal static class ClusterGuards
         Leased<ExpireLeader>("the lease was not renewed in the meantime", static (_, lease, c) => lease.LastRenewalIndex == c.LastRenewalIndex
             ? null
             : new(OutcomeCode.LeaseRenewed, Why.LeaseRenewed.Of(lease.LastRenewalIndex, c.LastRenewalIndex))),
-        Leased<ExpireLeader>("the expiry is forced by an operator if, and only if, the lease is non-expiring", static (_, lease, c) => (lease.Unbounded, c.Force) switch
+        Leased<ExpireLeader>("an operator forces the expiry of a non-expiring lease, except after start-cluster, and of no other",
+            static (asked, lease, c) => (lease.Unbounded, c.Force) switch
         {
+            (true, false) when lease.IsParked =>
+                asked.State.Settings.ClusterStopped ? new(OutcomeCode.LeaseUnbounded, Why.Parked.Of(lease.Holder)) : null,
             (true, false) => new(OutcomeCode.LeaseUnbounded, Why.Unbounded.Of(lease.Holder)),
             (false, true) => new(OutcomeCode.RequestConflict, Why.Bounded.Of(lease.Holder, lease.TtlMs)),
             _ => null,

@@ -169,7 +169,7 @@ public sealed record LeaseKeeper
     /// <summary>A proof that also holds by the terms of a renewal that may be in force.</summary>
     private static HeldLease? Cut(HeldLease? held, long nowMs, RenewLeader renewal)
     {
-        if (held is null || held.Epoch != renewal.Epoch || renewal.Unbounded) return held;
+        if (held is null || held.Epoch != renewal.Epoch || renewal is { Unbounded: true, IsParked: false }) return held;
         long deadline = nowMs + renewal.TtlMs - LeaseTimings.DriftMarginMs(renewal.TtlMs);
         return held.Unbounded || deadline < held.DeadlineMs ? held with { DeadlineMs = deadline, Unbounded = false } : held;
     }
@@ -184,7 +184,9 @@ public sealed record LeaseKeeper
         if (!lease.OwnRenewal || Released?.Epoch == lease.Epoch) return kept;
         int accepted = IndexOf(lease.RenewedBy);
         if (accepted < 0) return kept;
-        HeldLease held = new(lease.Epoch, Captures[accepted].AtMs + lease.TtlMs - LeaseTimings.DriftMarginMs(lease.TtlMs), lease.Unbounded);
+        // A parked lease can expire after a start-cluster of which this node has not heard, so its proof always ends.
+        HeldLease held = new(lease.Epoch, Captures[accepted].AtMs + lease.TtlMs - LeaseTimings.DriftMarginMs(lease.TtlMs),
+            lease is { Unbounded: true, IsParked: false });
         // Renewals proposed later may be in force already, and be shorter.
         for (int i = accepted + 1; i < Captures.Count; i++) held = Cut(held, Captures[i].AtMs, Captures[i].Renewal)!;
         long at = Captures[accepted].AtMs;

@@ -13,4 +13,6 @@ public sealed record LeaseMemory
     public long SeenMs { get; init; }
     /// <summary>Since when this agent has seen that it is the recorded primary and its lease is over, CLOCK_BOOTTIME milliseconds; null otherwise.</summary>
     public long? UnrenewedSinceMs { get; init; }
+    /// <inheritdoc cref="ServiceTracker"/>
+    public ServiceTracker? Service { get; init; }
 }

@@ -103,8 +103,8 @@ public sealed record StoryPhases
     /// <summary>From the promotion until all other members stream from the new primary.</summary>
     public long? PromotedToAllStreamingMs { get; init; }
     /// <summary>
-    /// From the last sign of the old primary (the beginning of its shutdown, its last renewal, or the vacancy) to the promotion: no write
-    /// was possible for at most about this long. A stall of the old primary comes on top.
+    /// From the last evidence that the old primary served clients to the promotion: no write was possible for at most about
+    /// this long.
     /// </summary>
     public long? WithoutPrimaryMs { get; init; }
 }

@@ -76,6 +76,8 @@ public static class Situations
             || state.Members.Values.Any(static member => member.Report.CannotReachLeader);
         if (state.Settings.ClusterStopped)
             reasons.Add($"the cluster is stopped: {lease.Holder} stays the leader, and starts again when you run 'patroni-raft start-cluster'");
+        else if (lease.IsParked)
+            reasons.Add($"if {lease.Holder} does not return within {LeaderLease.ReturnMs / 1000} s of start-cluster, a leader election follows");
         else if (lease.Unbounded)
             reasons.Add(state.Settings.Pause
                 ? $"the cluster is paused and the lease of {lease.Holder} does not expire: there is no automatic failover"

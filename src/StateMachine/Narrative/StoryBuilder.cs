@@ -82,6 +82,8 @@ internal sealed class StoryBuilder
             if (before.SilenceOf(holder) is { } silence && silence.UnixMs >= opened.LastRenewalUnixMs) Tell(silence);
         }
         Tell(record);
+        if (opened.Outage is { ServedUnixMs: var servedMs } && servedMs < steps[0].UnixMs)
+            steps.Insert(0, new(servedMs, 0, "", $"{opened.FormerHolder} was last known to serve clients"));
     }
 
     public void Add(EventRecord record)
@@ -248,7 +250,8 @@ internal sealed class StoryBuilder
                 : null,
             Decision = elected is null || upgrade is not null ? null : WinningRule.Of(elected.Winner, elected.Candidates),
             Phases = Phases(),
-            OutageNote = primaryLost is { HasWritten: true, Opening: { Reason: VacancyReason.Stalled, FormerHolder: var stalled } }
+            OutageNote = primaryLost
+                is { HasWritten: true, Opening: { Reason: VacancyReason.Stalled, Outage: null, FormerHolder: var stalled } }
                 ? $"Clients were also without service during the stall of {stalled}, before the time without a primary began."
                 : IsAfterNewGroup ? "The time without a primary may exclude the outage before the Raft group was re-created."
                 : null,
@@ -320,6 +323,7 @@ internal sealed class StoryBuilder
             : primaryLost?.Record.UnixMs;
         // PostgreSQL turns clients away from the beginning of its shutdown, and the lease is released only after the end.
         if (primaryLost?.StoppingMs < lost) lost = primaryLost.StoppingMs;
+        if (primaryLost?.Opening.Outage?.ServedUnixMs < lost) lost = primaryLost.Opening.Outage.ServedUnixMs;
         bool allBack = promotion is not null && followers.Count > 0 && IsOver;
         return new()
         {

@@ -25,6 +25,9 @@ internal sealed record PrimaryLoss(EventRecord Record, VacancyOpened Opening, In
     /// <summary>When it reported that its shutdown had begun, in Unix milliseconds; null if it reported none.</summary>
     public long? StoppingMs { get; init; }
 
+    /// <summary>When its last known position was current, in Unix milliseconds; 0 if that is unknown.</summary>
+    public long PositionUnixMs => Opening.Outage?.PositionUnixMs ?? Opening.LastRenewalUnixMs;
+
     /// <summary>How far the WAL went, in words.</summary>
     public string Reach => HasWritten
         ? $"{Opening.FormerHolder} had written up to {Opening.LastLeaderLsn}"
@@ -76,7 +79,7 @@ internal static class StoryLoss
         if (unknown.Length == 0 && hasShutdownCheckpoint)
             return new(LossKind.Nothing, 0, opening.ShutdownLsn, had, 0,
                 $"No data loss: {former} stopped cleanly with its shutdown checkpoint at {opening.ShutdownLsn}, and {elected.Winner} had WAL up to {had}.");
-        long unseen = opening.ShutdownLsn.IsValid || opening.LastRenewalUnixMs == 0 ? 0 : Math.Max(0, End(loss.Record, fence) - opening.LastRenewalUnixMs);
+        long unseen = opening.ShutdownLsn.IsValid || loss.PositionUnixMs == 0 ? 0 : Math.Max(0, End(loss.Record, fence) - loss.PositionUnixMs);
         // Who leads from outside of the set was wanted all the same, by an operator; and whose data were replaced is outside of it.
         SyncState set = vanished.Length > 0 ? loss.Set : opening.Sync;
         NodeName[] counted = isNewGroup || set.Leader is not { } primary ? []
@@ -115,7 +118,7 @@ internal static class StoryLoss
         string because = isNewGroup ? "" : $", because {why}";
         string positions = $"Last known positions: {loss.Reach}, and {elected.Winner} had WAL up to {had}.";
         string atRisk = !loss.HasWritten ? $"WAL that only {former} had received"
-            : unseen > 0 ? $"commits made on {former} after {TimeText.Utc(opening.LastRenewalUnixMs)}"
+            : unseen > 0 ? $"commits made on {former} after {TimeText.Utc(loss.PositionUnixMs)}"
             : $"the last commits made on {former}";
         if (missing > 0)
             return new(LossKind.Known, missing, opening.LastLeaderLsn, had, unseen,

@@ -17,15 +17,17 @@ internal static class MemoryUpdate
         NodeMemory known, NodeObservation world, ServerView server, LeaseKeeper lease, ArmingChange arming, WalPosition? missing)
     {
         long now = world.NowMs, lookedMs = world.Postgres.LookedMs;
+        StallTracker stall = known.Stall.Observe(
+            world, world.Postgres.PortProbe, lookedMs, world.Raft.Timers.LeaseAtMs, known.Sync.IsFailing(now));
         return known with
         {
-            Lease = OfLease(known.Lease, world, lease),
+            Lease = OfLease(known.Lease, world, lease, stall),
             Actions = known.Actions.Observe(world, arming),
             Replication = known.Replication.Observe(world, server, missing, known.Actions.Last?.EndedMs),
             Slots = OfSlots(known.Slots, world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, lookedMs, world.Sync.Contacts, known.Routine.RenewedAtMs),
             Task = TaskTracker.Observe(known.Task, world, known.Configuration.Version == world.State.Config.Version),
-            Stall = known.Stall.Observe(world, world.Postgres.PortProbe, lookedMs, world.Raft.Timers.LeaseAtMs, known.Sync.IsFailing(now)),
+            Stall = stall,
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
             CandidateLag = SwitchoverDecisions.ObserveCandidateLag(known.CandidateLag, world),
             CandidateReplay = ReplayWait.Observe(known.CandidateReplay, world),
@@ -40,11 +42,12 @@ internal static class MemoryUpdate
         };
     }
 
-    private static LeaseMemory OfLease(LeaseMemory known, NodeObservation world, LeaseKeeper lease) => known with
+    private static LeaseMemory OfLease(LeaseMemory known, NodeObservation world, LeaseKeeper lease, StallTracker stall) => known with
     {
         Keeper = lease,
         Clocks = world.Agent.Clocks is { } read ? known.Clocks.Observe(read.BootMs, read.UnixMs) : known.Clocks,
         SeenMs = world.NowMs,
+        Service = ServiceTracker.Observe(known.Service, world, stall),
         UnrenewedSinceMs = QuorumDecisions.IsUnrenewed(world, lease.Held) ? known.UnrenewedSinceMs ?? world.NowMs : null,
     };
 

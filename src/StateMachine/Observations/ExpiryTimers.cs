@@ -27,6 +27,8 @@ public sealed record ExpiryTimers
     public long LeaseAtMs { get; init; }
     /// <summary>When the lease that may still run elsewhere (<see cref="LeaderLease.Former"/>) was renewed last, or later.</summary>
     public long FormerLeaseAtMs { get; init; }
+    /// <summary>Since when the lease is parked although the cluster is no longer stopped; otherwise null.</summary>
+    public long? HolderAwaitedSinceMs { get; private init; }
     /// <summary>When the claim was made or last renewed.</summary>
     public long ClaimAtMs { get; private init; }
     /// <summary>When the vacancy opened.</summary>
@@ -52,6 +54,8 @@ public sealed record ExpiryTimers
             next = next with { Former = former, FormerLeaseAtMs = Lease == (former.Epoch, former.LastRenewalIndex) ? LeaseAtMs : nowMs };
         if (state.Lease is { } lease && Lease != (lease.Epoch, lease.LastRenewalIndex))
             next = next with { Lease = (lease.Epoch, lease.LastRenewalIndex), LeaseAtMs = nowMs };
+        if (state.AwaitsParkedLeader != HolderAwaitedSinceMs.HasValue)
+            next = next with { HolderAwaitedSinceMs = state.AwaitsParkedLeader ? nowMs : null };
         if (state.Leadership is Initializing { Claim: var claim } && Claim != (claim.ClaimIndex, claim.LastRenewalIndex))
             next = next with { Claim = (claim.ClaimIndex, claim.LastRenewalIndex), ClaimAtMs = nowMs };
         if (state.Vacancy is { } vacancy)

@@ -22,7 +22,8 @@ internal static class LeaderDecisions
         LeaderLease lease = view.State.Lease!;
         if (lease.Epoch.Generation != view.State.Generation) return LeaseDecisions.OfFormerGeneration(view, lease);
         // An adopted primary goes on writing until its first renewal; nothing is begun before it.
-        if (!lease.OwnRenewal || view.Lease is null || view.Lease.Epoch != lease.Epoch || !view.Lease.Permits(view.NowMs))
+        // Under a parked lease, the loss of a running primary would be noticed late.
+        if (!lease.OwnRenewal || lease.IsParked || view.Lease is null || view.Lease.Epoch != lease.Epoch || !view.Lease.Permits(view.NowMs))
             return LeaseDecisions.FirstRenewal();
         if (view.Data is not PresentData) return LeaseDecisions.LostData(view, lease);
         if (FencingDecisions.LeadUnprotected(view, lease) is { } unprotected) return unprotected;

@@ -142,6 +142,10 @@ internal static class Why
         "{0} is still reporting and may accept writes. Resume the cluster, or run 'patroni-raft switchover --candidate NODE'.");
     public static readonly With<NodeName> ExpiredByOperator = new("lease.expired-by-operator", "an operator expired the lease of {0}");
     public static readonly With<NodeName, long> NotRenewed = new("lease.not-renewed", "{0} did not renew its lease for {1} ms");
+    public static readonly With<NodeName> NotReturned = new("lease.not-returned", "{0} did not return after start-cluster");
+    public static readonly With<NodeName> Parked = new("lease.parked", "{0} keeps its lease while the cluster is stopped.");
+    public static readonly With<int, int> IdleRenewalsLater = new("lease.later",
+        "This form of a renewal needs feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
 
     // Promotions and the history of timelines
     public static readonly With<NodeName, Epoch> MayNotWriteYet = new("promotion.not-renewed",

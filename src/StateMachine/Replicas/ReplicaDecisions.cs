@@ -138,7 +138,7 @@ internal static class ReplicaDecisions
     /// only people can.
     /// </summary>
     private static Decision? AwaitsHuman(NodeView view, LeaderLease lease) =>
-        lease.Unbounded && !view.State.Settings.Pause && view.Server is StandbyServer
+        lease is { Unbounded: true, IsParked: false } && !view.State.Settings.Pause && view.Server is StandbyServer
         && IsSilent(view.State, lease.Holder)
             ? Decision.Wait(NodeRule.ResumeHolderUnreachable, $"no automatic failover: {lease.Holder} is not reporting and still holds a non-expiring lease from the cluster pause; "
                 + $"make sure that PostgreSQL is stopped on {lease.Holder}, then run: patroni-raft raft expire {lease.Holder}")

@@ -120,6 +120,9 @@ public sealed record VacancyOpened(
     public SyncState Sync { get; init; } = SyncState.None;
     /// <summary>Whether the cluster was paused, so that nobody stands by himself.</summary>
     public bool Paused { get; init; }
+    /// <inheritdoc cref="LeaderLease.Outage"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public PrimaryOutage? Outage { get; init; }
 }
 /// <summary>A node stood for election.</summary>
 /// <param name="Vacancy">The vacancy.</param>

@@ -130,6 +130,9 @@ public sealed record ClusterState
     /// <summary>The holder of leadership, or null.</summary>
     [JsonIgnore] public NodeName? Leader => Leadership.HeldLease?.Holder;
 
+    /// <summary>Whether the leader of a stopped cluster has not renewed its lease since <c>start-cluster</c>.</summary>
+    [JsonIgnore] public bool AwaitsParkedLeader => Lease is { IsParked: true } && !Settings.ClusterStopped;
+
     /// <summary>The running operation, or null.</summary>
     [JsonIgnore] public Operation? Operation => Operations is [.., { Status: OperationStatus.Running } running] ? running : null;
 

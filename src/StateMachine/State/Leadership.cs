@@ -100,7 +100,7 @@ public sealed record InitializationClaim(NodeName Node, long ClaimIndex, long La
 /// <param name="RenewedBy">The proposal of the last renewal; the holder finds its clock capture by it. The acquisition leaves the id of the winner's stand (or
 /// of the completion) here.</param>
 /// <param name="OwnRenewal">Whether the holder renewed since it acquired; before, it must not become writable.</param>
-/// <param name="Unbounded">Whether the holder was told that it needs no renewals (pause); expiry is refused while this holds.</param>
+/// <param name="Unbounded">Whether the lease needs no renewals, in a pause or a stopped cluster.</param>
 /// <param name="KnownLsn">How far the cluster's WAL is known to go, whoever wrote it: the primary's write position at its last renewal. Until the holder is
 /// promoted: the end of its WAL or the former primary's write position, whichever is further.</param>
 /// <param name="Slots">Positions of replication slots at the last renewal, sorted by name.</param>
@@ -117,8 +117,22 @@ public sealed record LeaderLease(
     ImmutableArray<SlotPosition> Slots,
     ImmutableSortedSet<NodeName> Barred)
 {
+    /// <summary>How long the holder of a parked lease has to return after <c>start-cluster</c>. Its host may still be booting.</summary>
+    public const long ReturnMs = 60_000;
+
     /// <summary>When the acquisition or the last renewal was proposed: the proposer's wall clock in Unix milliseconds, only ever shown.</summary>
     public long RenewedUnixMs { get; init; }
+
+    /// <summary>
+    /// Whether the lease is <see cref="Unbounded"/> only to keep the leader of a stopped cluster. Its holder relies on it
+    /// for no longer than the ttl, so it can expire without an operator after <c>start-cluster</c>.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsParked { get; init; }
+
+    /// <summary>Null if the primary served clients at the last renewal, and below feature level 11.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public PrimaryOutage? Outage { get; init; }
 
     /// <summary>
     /// The synchronous standbys that have disconnected because they find the holder gone, in the order in which they said so. Null when there is none, and
@@ -153,6 +167,11 @@ public sealed record LeaderLease(
     /// <summary>Log index of the last sign of life of the holder: pledges that name an earlier one do not count.</summary>
     [JsonIgnore] public long LastSignIndex => Math.Max(LastRenewalIndex, WithdrawnIndex);
 }
+
+/// <summary>The past of a primary that serves no clients while its agent renews the lease. Only displays use it.</summary>
+/// <param name="ServedUnixMs">When the primary is last known to have served.</param>
+/// <param name="PositionUnixMs">When it last renewed the lease while it served. Its later WAL may be unknown.</param>
+public sealed record PrimaryOutage(long ServedUnixMs, long PositionUnixMs);
 
 /// <summary>A lease that ended in the log and may still run at its holder.</summary>
 /// <param name="Epoch">The leadership.</param>

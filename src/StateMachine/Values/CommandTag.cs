@@ -32,6 +32,7 @@ internal enum CommandTag : byte
     RecordBackupWithFinding = 208,
     // Kinds of feature level 11.
     RecordBackupWithReplayedWal = 224,
+    RenewIdleLeader = 228,
     ReportSubscription = 232, TouchMemberTyped,
     SetProxyWithReplicaPort = 240,
     RaiseStoredLevel = 248, RaiseFeatureLevelAbove10,

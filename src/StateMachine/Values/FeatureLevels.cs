@@ -136,6 +136,9 @@ public static class FeatureLevels
     /// </summary>
     public const int RestoreTaskLevel = 11;
 
+    /// <summary>The feature level from which a renewal can park the lease, and says when the primary last served.</summary>
+    public const int IdleLeaseLevel = 11;
+
     /// <summary>The feature level from which a verification records the WAL that it replayed, and clears only the findings that it refutes.</summary>
     public const int ReplayedWalLevel = 11;
 

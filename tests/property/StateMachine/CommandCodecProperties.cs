@@ -113,6 +113,8 @@ public sealed class CommandCodecProperties
             if (envelope.Command is RegisterPeer register)
                 envelope = envelope with { Command = new RegisterPeer(register.Peer with { IsNonVoter = false }) };
             if (envelope.Command is RaiseFeatureLevel) envelope = envelope with { Command = new RaiseFeatureLevel(10) };
+            if (envelope.Command is RenewLeader renewal)
+                envelope = envelope with { Command = renewal with { IsParked = false, ServedUnixMs = null } };
             Assert.Equal(i + 1, CommandCodec.Encode(envelope)[1]);
         }
         Assert.Equal(40, CommandCodec.Encode(any.Envelope(typeof(ReleaseMemberSlot)))[1]);

@@ -15,10 +15,10 @@ const losses = { Known: ['bad', 'data was lost'], Possible: ['warn', 'possible d
 
 const keyOf = story => String(story.vacancy ?? story.epoch ?? story.steps[0]?.unix_ms);
 
-/** Adds the time before the election to a change without a request and without a lease expiry. */
+/** Adds the time before the election that neither a request nor a lease expiry explains. */
 function withLoss(story) {
   const measured = phases.reduce((sum, [key]) => sum + (story.phases[key] ?? 0), 0), rest = (story.phases.without_primary_ms ?? 0) - measured;
-  const isUnmeasured = story.phases.request_to_vacancy_ms == null && story.phases.last_renewal_to_vacancy_ms == null;
+  const isUnmeasured = story.steps[0]?.id === 0 || story.phases.request_to_vacancy_ms == null;
   return isUnmeasured && rest > 0 ? { ...story, phases: { ...story.phases, loss_to_vacancy_ms: rest } } : story;
 }
 
