@@ -86,6 +86,27 @@ internal sealed class HostLossCases(ProductionCluster production, ChaosNode prim
         await switchover;
     }
 
+    public async Task PrimaryIsLostWhileTheClusterIsStoppedAsync()
+    {
+        await MustAsync("stop-cluster", "--force");
+        production.Lose(primary);
+        Task<TimeSpan?> outage = production.OutageAsync(ProductionCluster.BoundAfterStart);
+        await MustAsync("start-cluster", "--timeout", "150");
+        Assert.NotNull(await outage);
+    }
+
+    /// <summary>No commit is left on the primary alone, so its host could be lost at any moment.</summary>
+    public async Task RestartsKeepTheOnlyStandbyAsync()
+    {
+        await production.TakeSetChangesAsync();
+        Printed restart = await MustAsync("restart", ProductionProfile.Scope, standby.Name, "--force");
+        Assert.Contains("commits wait", restart.ToString(), StringComparison.Ordinal);
+        await production.SettleAsync();
+        await MustAsync("restart", ProductionProfile.Scope, primary.Name, "--force");
+        await production.SettleAsync();
+        Assert.DoesNotContain(await production.TakeSetChangesAsync(), static change => !change.Protects);
+    }
+
     public async Task PrimaryHasNoNetworkForAMomentAsync()
     {
         await production.TakeSetChangesAsync();
@@ -106,5 +127,12 @@ internal sealed class HostLossCases(ProductionCluster production, ChaosNode prim
         await ProductionCluster.StopAsync(primary);
         production.Lose(primary);
         await production.ServesAsync();
+    }
+
+    private async Task<Printed> MustAsync(params string[] arguments)
+    {
+        Printed printed = await production.CommandAsync(standby, arguments);
+        Assert.True(printed.ExitCode == 0, printed.ToString());
+        return printed;
     }
 }

@@ -46,7 +46,8 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
         isHostLost = true;
         production.Lose(victim);
         await working;
-        TimeSpan? outage = await production.OutageAsync();
+        TimeSpan? outage = await production.OutageAsync(
+            work == Work.StopAndStartCluster && victim == primary ? ProductionCluster.BoundAfterStart : null);
 
         SetChange[] changes = await production.TakeSetChangesAsync();
         string? excuse = outage is null ? Excuse(work, victim, changes) : null;
@@ -65,7 +66,6 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
     /// <summary>The states that docs/concepts.md lists.</summary>
     private string? Excuse(Work work, ChaosNode victim, SetChange[] changes) =>
         work == Work.RestartAgent && victim == primary ? "the primary was lost during restart-agent"
-        : work == Work.StopAndStartCluster && victim == primary ? "the primary was lost before start-cluster"
         : changes is [.., { Protects: false } last] && last.Leader == victim.Name ? "the primary had dropped its last standby"
         : null;
 
@@ -98,9 +98,12 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
         return Task.CompletedTask;
     }
 
+    /// <summary>Only a standby that another can replace may be dropped for its restart.</summary>
+    private bool LeavesSetToRestart => cluster.DataNodes.Count > 2;
+
     private Task Restart(ChaosNode node)
     {
-        if (node != primary) excused.Add(node.Name);
+        if (node != primary && LeavesSetToRestart) excused.Add(node.Name);
         return Send(Rest.SendAsync(HttpMethod.Post, node.ApiUrl + "/restart", new JsonObject(), seconds: 30));
     }
 
@@ -112,7 +115,7 @@ internal sealed class HostLossTrial(ProductionCluster production, ChaosNode prim
 
     private Task RestartInTurn()
     {
-        excused.UnionWith(cluster.DataNodes.Select(static node => node.Name));
+        if (LeavesSetToRestart) excused.UnionWith(cluster.DataNodes.Select(static node => node.Name));
         return Send(production.CommandAsync(standby, "restart", ProductionProfile.Scope, "--rolling", "--drain", "1", "--force"));
     }
 

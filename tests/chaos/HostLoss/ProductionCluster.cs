@@ -23,6 +23,9 @@ internal sealed class ProductionCluster
     /// <summary><c>ttl</c> and ten seconds, or more on a machine that may be busy.</summary>
     public static TimeSpan Bound => TimeSpan.FromSeconds(IsStrict ? 19 : 90);
 
+    /// <summary>The same if <c>start-cluster</c> waits 60 s for a lost primary, in place of <c>ttl</c>.</summary>
+    public static TimeSpan BoundAfterStart => Bound + TimeSpan.FromSeconds(51);
+
     public ChaosCluster Cluster { get; }
 
     public ChaosNode[] Present => [.. Cluster.Nodes.Where(node => !IsLost(node))];
@@ -114,11 +117,12 @@ internal sealed class ProductionCluster
     }
 
     /// <summary>The longest time without a commit from now on, until commits succeed; null if that exceeds the bound.</summary>
-    public async Task<TimeSpan?> OutageAsync()
+    public async Task<TimeSpan?> OutageAsync(TimeSpan? bound = null)
     {
+        TimeSpan limit = bound ?? Bound;
         long since = Ledger.Now;
         Task<TimeSpan> outage = client.OutageAsync(since);
-        return await Task.WhenAny(outage, Task.Delay(Bound + TimeSpan.FromSeconds(3))) == outage && await outage <= Bound
+        return await Task.WhenAny(outage, Task.Delay(limit + TimeSpan.FromSeconds(3))) == outage && await outage <= limit
             ? await outage
             : null;
     }

@@ -44,8 +44,11 @@ internal sealed record HostLossCase(int Members, Work Work, int? Step = null, in
     /// <summary>The fault of a standby that takes the place of the planned work; otherwise null.</summary>
     public ImpairedCase? Impaired { get; init; }
 
+    /// <summary>Whether a new host joins. With three voters, the manual adds a successor before it removes a live member.</summary>
+    public bool HasNewcomer => Work == Work.Join || (Work == Work.Replacement && Members + Witnesses == 3);
+
     /// <summary>A join and a removal need one more host.</summary>
-    public int DataNodes => Members + (Work is Work.Join or Work.Removal ? 1 : 0);
+    public int DataNodes => Members + (HasNewcomer || Work == Work.Removal ? 1 : 0);
 
     public int Witnesses => Members == 2 ? 1 : 0;
 

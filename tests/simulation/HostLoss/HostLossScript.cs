@@ -10,13 +10,16 @@ internal sealed class HostLossScript
 {
     private const int MarginMs = 10_000, SettleMs = 1_500;
 
+    /// <summary>The wait for the former primary after <c>start-cluster</c>, in docs/concepts.md.</summary>
+    private const int ReturnMs = 60_000;
+
     private readonly World world;
     private readonly HostLossCase plan;
     private readonly HostLossOracle oracle;
     private readonly PlannedWork work;
     private readonly object?[] seen;
     private int entries;
-    private bool hasBegun;
+    private bool hasBegun, awaitedVictim;
     private long lostAt, servedAt, unsettledAt;
     private SimNode? lost;
 
@@ -26,7 +29,7 @@ internal sealed class HostLossScript
         oracle = new(world);
         work = new(world, oracle);
         seen = new object?[world.Nodes.Count];
-        if (plan.Work == Work.Join) world.Nodes[plan.DataNodes - 1].IsOutside = true;
+        if (plan.HasNewcomer) world.Nodes[plan.DataNodes - 1].IsOutside = true;
     }
 
     public int Steps { get; private set; }
@@ -111,7 +114,8 @@ internal sealed class HostLossScript
     private void JudgeLoss(SimNode victim)
     {
         if (world.Nodes.Exists(world.Nemesis.ServesNewClient)) servedAt = world.Now;
-        long limitMs = world.Log.State.Settings.TtlMs + MarginMs;
+        awaitedVictim |= world.Log.State.AwaitsParkedLeader && world.Log.State.Leader == victim.Name;
+        long limitMs = (awaitedVictim ? ReturnMs : world.Log.State.Settings.TtlMs) + MarginMs;
         if (work.Open > 0 || world.Now < Math.Max(lostAt, work.EndedAt) + limitMs) return;
         if (world.Now - servedAt > 1_000)
         {

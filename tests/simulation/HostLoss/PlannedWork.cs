@@ -16,6 +16,9 @@ internal sealed class PlannedWork(World world, HostLossOracle oracle)
     /// <summary>When the last part ended, such as the return of a host.</summary>
     public long EndedAt { get; private set; }
 
+    /// <summary>Only a standby that another can replace may be dropped for its restart.</summary>
+    private bool LeavesSetToRestart => world.Log.State.Members.Count > 2;
+
     public void Begin(Work work)
     {
         SimNode primary = world.NodeOf(world.Log.State.Leader!.Value)!;
@@ -27,7 +30,7 @@ internal sealed class PlannedWork(World world, HostLossOracle oracle)
                 break;
             case Work.RestartPrimary or Work.RestartStandby:
                 SimNode restarted = work == Work.RestartPrimary ? primary : standby;
-                if (restarted == standby) oracle.StoppedByOperator(standby);
+                if (restarted == standby && LeavesSetToRestart) oracle.StoppedByOperator(standby);
                 restarted.Request = NodeRequest.Restart;
                 restarted.Wake();
                 Run(Pause(1_000));
@@ -40,7 +43,7 @@ internal sealed class PlannedWork(World world, HostLossOracle oracle)
                 Run(StopSuccessor(standby));
                 break;
             case Work.RollingRestart:
-                foreach (SimNode node in world.Nodes) oracle.StoppedByOperator(node, repeatedly: true);
+                foreach (SimNode node in world.Nodes.Where(_ => LeavesSetToRestart)) oracle.StoppedByOperator(node, repeatedly: true);
                 Start(primary, RollingRestartParameters.Kind, """{"drain":0.5}""");
                 break;
             case Work.RollingReboot:
@@ -66,7 +69,7 @@ internal sealed class PlannedWork(World world, HostLossOracle oracle)
                 Run(Remove(standby));
                 break;
             case Work.Replacement:
-                Run(Replace(standby));
+                Run(world.Nodes.Find(static node => node.IsOutside) is { } successor ? Succeed(standby, successor) : Replace(standby));
                 break;
             default:
                 Run(Interrupt(work == Work.InterruptPrimary ? primary : standby));
@@ -188,6 +191,21 @@ internal sealed class PlannedWork(World world, HostLossOracle oracle)
         }
         node.IsOutside = !world.Log.State.Peers.ContainsKey(node.Name);
         node.StartAgent();
+    }
+
+    /// <summary>The old member is removed when its successor is synchronous, unless a host has been lost meanwhile.</summary>
+    private IEnumerable<int> Succeed(SimNode old, SimNode successor)
+    {
+        foreach (int pause in Join(successor)) yield return pause;
+        while (!world.Nodes.Exists(static node => node.IsLost))
+        {
+            if (world.Log.State.Sync.Standbys.Any(member => member.Node == successor.Name))
+            {
+                foreach (int pause in Remove(old)) yield return pause;
+                yield break;
+            }
+            yield return 100;
+        }
     }
 
     private IEnumerable<int> Replace(SimNode node)

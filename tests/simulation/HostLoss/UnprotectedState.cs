@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Members;
-using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Simulation.HostLoss;
 
@@ -12,11 +11,7 @@ internal sealed record UnprotectedState(string Title, Func<World, SimNode, HostL
     [
         new("The primary is lost during `restart-agent`", static (world, lost, _) =>
             world.Log.State is { Lease: { } lease } state && lease.Holder == lost.Name && lease.TtlMs > state.Settings.TtlMs),
-        new("The primary is lost between `stop-cluster` and its next start", static (world, lost, _) =>
-            world.Log.State.Lease is { Unbounded: true } lease && lease.Holder == lost.Name),
         new("The primary is lost after it has dropped its last standby", static (world, lost, oracle) =>
             oracle.HasRightlyDropped && !StrictRules.IsStrict(world.Log.State) && world.Log.State.Sync.Leader == lost.Name),
-        new("One of three voters is being replaced", static (world, _, _) =>
-            world.Log.State.Peers.Values.Count(static (Peer peer) => !peer.IsNonVoter) == 2),
     ];
 }
