@@ -250,7 +250,8 @@ internal sealed class Oracle(World world)
     private void Renewed(LogEntry entry, RenewLeader renewal)
     {
         SimNode holder = world.NodeOf(renewal.Node)!;
-        if (renewal is { Unbounded: true, IsParked: false } || holder.Held is not { } held || held.Epoch != renewal.Epoch || held.ByPromises || holder.IsHeldBack) return;
+        if (renewal is { Unbounded: true, IsParked: false } || holder.Held is not { } held
+            || held.Epoch != renewal.Epoch || held.ByPromises || holder.IsHeldBack) return;
         if (held.Unbounded) throw new InvariantViolation("b", $"{holder.Name} holds its lease without bound, and its bounded renewal was accepted");
         double earliestExpiry = entry.CommittedAt + (renewal.TtlMs / (1 + VirtualClock.MaxDrift));
         if (holder.Clock.TrueAt(held.DeadlineMs) is var deadline && deadline > earliestExpiry)

@@ -29,7 +29,8 @@ internal static class ClusterStopDecisions
         if (view.Server is ServerStopped) return Decision.Wait(NodeRule.OperatorClusterStopped, $"{Reason}; {Next}");
         bool isLeader = lease.Holder == view.Self;
         bool hasLeaderStopped = lease.IsParked || (lease.Unbounded
-            && view.State.Members.GetValueOrDefault(lease.Holder)?.Report.State is not (PostgresState.Running or PostgresState.Stopping));
+            && view.State.Members.GetValueOrDefault(lease.Holder)?.Report.State
+                is not (PostgresState.Running or PostgresState.Stopping));
         return isLeader || hasLeaderStopped
             ? Decision.Do(NodeRule.OperatorFence, $"{Reason}; stopping PostgreSQL", new RunAction(new StopAction(isLeader)))
             : Decision.Wait(NodeRule.OperatorClusterStopped, $"{Reason}; waiting for {lease.Holder} to stop first");

@@ -121,8 +121,7 @@ public sealed record RequestTracker
     /// <param name="answers">Whether PostgreSQL answers the agent.</param>
     /// <param name="refusal">Why PostgreSQL refuses the agent, or an empty string.</param>
     /// <param name="unapplied">Why a standby has kept old values of settings, or null.</param>
-    public RequestTracker Settle(
-        PostgresState state, bool leads, bool isPrimary, bool answers, string refusal, string? unapplied = null) => Restart switch
+    public RequestTracker Settle(PostgresState state, bool leads, bool isPrimary, bool answers, string refusal, string? unapplied = null) => Restart switch
     {
         not { HasEnded: true } => this,
         { Failure: { } failure } => AnswerRestart(false, $"restart failed: {failure}"),

@@ -90,7 +90,8 @@ internal static class SyncDecisions
         if (decided is null || !decided.Effects.Any(static effect => effect is RunAction)) return decided;
         if (view is not { Server: StandbyServer { IsStreaming: true }, State.Leadership: Led, Data: PresentData data }
             || !view.State.Sync.Contains(view.Self, data.Incarnation)) return decided;
-        if (view.Memory.Sync.LeavingSinceMs is null && decided.Effects.Any(static effect => effect is RunAction { Action: RestartAction })
+        if (view.Memory.Sync.LeavingSinceMs is null
+            && decided.Effects.Any(static effect => effect is RunAction { Action: RestartAction })
             && OnlyStandby.Is(view.State, view.State.Members[view.Self])) return decided;
         return view.Memory.Sync.LeavingSinceMs is { } since
             && view.NowMs - since >= LastStandbyRules.LeaveMs + (2 * view.State.Settings.LoopWaitMs)

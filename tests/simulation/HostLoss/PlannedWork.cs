@@ -43,7 +43,8 @@ internal sealed class PlannedWork(World world, HostLossOracle oracle)
                 Run(StopSuccessor(standby));
                 break;
             case Work.RollingRestart:
-                foreach (SimNode node in world.Nodes.Where(_ => LeavesSetToRestart)) oracle.StoppedByOperator(node, repeatedly: true);
+                foreach (SimNode node in world.Nodes.Where(_ => LeavesSetToRestart))
+                    oracle.StoppedByOperator(node, repeatedly: true);
                 Start(primary, RollingRestartParameters.Kind, """{"drain":0.5}""");
                 break;
             case Work.RollingReboot:
@@ -69,7 +70,8 @@ internal sealed class PlannedWork(World world, HostLossOracle oracle)
                 Run(Remove(standby));
                 break;
             case Work.Replacement:
-                Run(world.Nodes.Find(static node => node.IsOutside) is { } successor ? Succeed(standby, successor) : Replace(standby));
+                SimNode? newcomer = world.Nodes.Find(static node => node.IsOutside);
+                Run(newcomer is null ? Replace(standby) : Succeed(standby, newcomer));
                 break;
             default:
                 Run(Interrupt(work == Work.InterruptPrimary ? primary : standby));
