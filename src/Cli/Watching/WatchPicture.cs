@@ -68,7 +68,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
     private string Lease(LeaseSight? lease, long nowMs)
     {
         if (lease is null) return "Lease    not held by any member";
-        if (lease.IsUnbounded) return "Lease    does not expire, because the cluster is paused or stopped";
+        if (lease.IsUnbounded) return "Lease    needs no renewal, because the cluster was paused or stopped";
         var left = lease.LeftMs(nowMs);
         var share = left / (double)lease.TtlMs;
         return $"Lease    {Painted(ScreenText.Bar(share, LeaseBar), share < LateShare ? Paint.Bad : Paint.Good)}  "

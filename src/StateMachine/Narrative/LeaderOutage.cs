@@ -60,7 +60,12 @@ internal sealed record LeaderOutage(string Headline, string Outlook = "")
     /// <summary>During a pause, PostgreSQL outlives its agent. Only the replicas show whether it still runs.</summary>
     private static LeaderOutage WhenAbsent(ClusterState state, NodeName leader, string stopped)
     {
-        if (!state.Lease!.Unbounded)
+        if (state.Lease!.IsParked)
+        {
+            return new($"{stopped}the leader {leader} has not returned after start-cluster",
+                $"A leader election starts {LeaderLease.ReturnMs / 1000} s after start-cluster.");
+        }
+        if (!state.Lease.Unbounded)
             return new($"the leader {leader} is not reporting", "A leader election starts when its lease expires.");
         if (DirectReplicas(state).FirstOrDefault(IsConnected) is { } replica)
         {

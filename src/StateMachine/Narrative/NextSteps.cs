@@ -100,7 +100,7 @@ public static class NextSteps
     /// <summary>A lease that does not expire waits for an operator. So does a stopped primary during a pause.</summary>
     private static ImmutableArray<NextStep> WhileLed(ClusterState state)
     {
-        if (LeaderOutage.LostHolder(state) is not null) return Replacements(state);
+        if (!state.AwaitsParkedLeader && LeaderOutage.LostHolder(state) is not null) return Replacements(state);
         return LeaderOutage.StaysStopped(state)
             ? [new(NextStepKind.Resume, null, $"let the agent start PostgreSQL on {state.Leader}", ""), .. Replacements(state)]
             : [];

@@ -92,6 +92,18 @@ public sealed class SituationTests
     }
 
     [Fact]
+    public void Leader_that_has_not_returned_after_a_start_needs_no_operator()
+    {
+        cluster.Accept(new PatchConfig("""{"cluster_stopped":true}""", 0));
+        cluster.Accept(new RenewLeader(cluster.Lease.Epoch, A, cluster.Lease.TtlMs, true, cluster.Lease.KnownLsn, [])
+        { IsParked = true, LastRenewalIndex = cluster.Lease.LastRenewalIndex });
+        cluster.Accept(new PatchConfig("""{"cluster_stopped":null}""", 0));
+        cluster.Silence("a");
+        Assert.Equal((ClusterHealth.Critical, null), (Now.Health, Now.NextSteps));
+        Assert.Contains("60 s", Now.Outlook);
+    }
+
+    [Fact]
     public void Stopped_cluster_offers_no_leader_change()
     {
         cluster.Accept(new PatchConfig("""{"cluster_stopped":true}""", 0));
