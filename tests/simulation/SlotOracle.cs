@@ -18,7 +18,7 @@ internal sealed class SlotOracle(World world)
     private long nextLook;
 
     /// <summary>Something that must not last, and under what it has lasted: whatever moves the time at which an agent acts begins it anew.</summary>
-    private readonly record struct Complaint(string What, NodeName Agent, int Life, Epoch Term, long Settings, long UsedAt);
+    private readonly record struct Complaint(string What, NodeName Agent, (int Agent, int Server) Life, Epoch Term, long Settings, long UsedAt);
 
     /// <summary>(q): no slot keeps WAL, or vacuum waiting, for somebody who does not come, for longer than it takes an agent to see and end it.</summary>
     public void Tick()
@@ -80,7 +80,9 @@ internal sealed class SlotOracle(World world)
 
     private void Note(Dictionary<Complaint, long> lasting, SimNode agent, string what, long atMostMs, long usedAt = 0)
     {
-        var complaint = new Complaint(what, agent.Name, agent.Life, agent.State.Lease?.Epoch ?? default, agent.State.Config.Version, usedAt);
+        // A restart of PostgreSQL can fall between two looks. It gives the standbys a new ttl to reconnect, as a longer one does.
+        var complaint = new Complaint(what, agent.Name, (agent.Life, agent.Pg.Life),
+            agent.State.Lease?.Epoch ?? default, agent.State.Config.Version, usedAt);
         long began = lasting[complaint] = since.GetValueOrDefault(complaint, world.Now);
         // The clock of the agent may be the slowest.
         if (world.Now - began > atMostMs * (1 + (2 * VirtualClock.MaxDrift))) throw new InvariantViolation("q", $"for {world.Now - began} ms {what}");
