@@ -41,7 +41,7 @@ internal static class HelpDetails
         "expire" when command.Parents.Any(static parent => parent.Name == "backup") =>
             "Old backups also expire after each backup. The command is refused if another cluster has written to the repository.",
         "expire" => "If PostgreSQL is still running on that node, this command causes split brain. "
-            + "The command is refused if the leader is reporting, or if the lease will expire normally.",
+            + "The command is refused if the leader is reporting, or if the lease is an ordinary one that ends after ttl.",
         "force-new-cluster" => "Raft log entries that only the other voters have are lost. Stop all agents first. "
             + "The other nodes must join again, as docs/membership.md describes.",
         "restore" => "--to, --to-name and --latest restore a separate copy while the cluster keeps running. "

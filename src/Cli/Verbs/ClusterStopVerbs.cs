@@ -4,7 +4,6 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.State;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -78,8 +77,7 @@ internal static class ClusterStopVerbs
     }
 
     private static string? WhyNotStarted(ClusterView view) =>
-        view.Leader is not { } leader
-            ? $"the leader's agent is not running. A leader election follows after {LeaderLease.ReturnMs / 1000} s; see 'patroni-raft explain'"
+        view.Leader is not { } leader ? "the leader's agent is not running. 'patroni-raft explain' tells what follows"
         : leader.State != "running" ? $"the leader {leader.Name} is {leader.State}"
         : view.Members.FirstOrDefault(static member => member.State is "stopped" or "starting" && member.Raft?.Fence is null) is { } late
             ? $"{late.Name} is {late.State}"

@@ -213,7 +213,7 @@ internal static class RaftVerbs
         };
         var force = ClusterVerb.Force();
         var command = new Command("expire",
-            "Revoke the lease of a leader that became unreachable during a cluster pause") { leader, force };
+            "Revoke the lease of a leader that was lost while the cluster was paused or stopped") { leader, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -223,7 +223,7 @@ internal static class RaftVerbs
                 var confirmation = new Confirmation(cluster, await cluster.ReadAsync(stop), terminal);
                 Confirm(
                     terminal,
-                    $"The lease of {who} does not expire, because of the cluster pause. "
+                    $"The lease of {who} needs no renewals, because the cluster was paused or stopped. "
                         + $"If PostgreSQL is still running on {who}, revoking the lease causes split brain and data loss.",
                     $"Is PostgreSQL stopped on {who}, and do you want to revoke the lease?", "Aborting");
                 await confirmation.RequireUnchangedAsync(stop);

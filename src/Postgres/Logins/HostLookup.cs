@@ -26,7 +26,8 @@ public static class HostLookup
     {
         NpgsqlConnectionStringBuilder options = new(connectionString);
         string host = options.Host ?? "";
-        IPAddress[] stale = await StaleAddressesAsync(host, TimeSpan.FromSeconds(options.Timeout), cancellation);
+        TimeSpan limit = options.Timeout == 0 ? QueryTimeout.Login : TimeSpan.FromSeconds(options.Timeout);
+        IPAddress[] stale = await StaleAddressesAsync(host, limit, cancellation);
         foreach (IPAddress address in stale)
         {
             options.Host = address.ToString();
