@@ -12,6 +12,7 @@ using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;

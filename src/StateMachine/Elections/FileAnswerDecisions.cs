@@ -6,6 +6,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Elections;

@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;

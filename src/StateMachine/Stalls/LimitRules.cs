@@ -5,7 +5,6 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Stalls;

@@ -2,7 +2,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

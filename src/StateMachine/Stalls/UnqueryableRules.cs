@@ -3,10 +3,9 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 
-namespace Patroni.Raft.StateMachine.Replicas;
+namespace Patroni.Raft.StateMachine.Stalls;
 
 /// <summary>
 /// Handles a standby that runs but cannot be queried: it is not open yet, rejects the agent, hangs, or has replayed a
