@@ -12,7 +12,7 @@ function consent(name, text) {
 }
 
 function failover() {
-  const { now, takeover } = seen.explain, { kind, choices = [] } = offerOf(seen);
+  const { now, takeover } = seen.explain, { kind, choices = [] } = offerOf({ explain: seen.explain, state: seen.state });
   const situation = el('p', null, `${now.headline}. ${now.outlook ?? ''}`);
   const refused = el('ul.dim', null, takeover.filter(one => !one.fit && !choices.some(step => step.member === one.name))
     .map(one => el('li', null, `${one.name} cannot take over: ${one.reason}`)));

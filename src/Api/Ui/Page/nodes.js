@@ -11,7 +11,10 @@ let witnesses = [];
 let account = { is: 'unknown', header: null, why: '' };
 
 /** Asks a node; throws only when it does not answer. */
-async function ask(path, { method = 'GET', body, version, reason, addressee, base = at, patience = 3000, header = account.header } = {}) {
+async function ask(path, {
+  method = 'GET', body = undefined, version = undefined, reason = undefined, addressee = undefined,
+  base = at, patience = 3000, header = account.header,
+} = {}) {
   const headers = {};
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   if (version) headers['If-Match'] = version;
