@@ -66,7 +66,7 @@ public static partial class ClusterStateMachine
     {
         if (context.Ask(ClusterTrigger.Withdraw) is { } refusal) return refusal;
         Vacancy vacancy = context.State.Vacancy!;
-        bool answered = vacancy.Stands.ContainsKey(c.Node) || vacancy.Declines.ContainsKey(c.Node);
+        bool answered = vacancy.HasAnswered(c.Node);
         // Noted even when there is nothing to withdraw yet: the stand may still be on its way, and must not count when it arrives.
         string rule = Answer(context, ClusterTrigger.Withdraw, vacancy, c.Node, null, null);
         if (answered) context.Record(rule, new NodeWithdrew(vacancy.Id, c.Node, Grounds.Said(Limits.Brief(c.Reason))));
@@ -85,7 +85,7 @@ public static partial class ClusterStateMachine
         Vacancy vacancy = context.State.Vacancy!;
         if (vacancy.Candidate is { } candidate)
         {
-            if (!vacancy.Stands.ContainsKey(candidate) && !vacancy.Declines.ContainsKey(candidate)) return context.Accept();
+            if (!vacancy.HasAnswered(candidate)) return context.Accept();
             // Where others must confirm what it has, they are waited for too.
             bool needsOthers = context.State is { FeatureLevel: >= FeatureLevels.SynchronousLevel, Sync.Quorum: > 0 } && vacancy.Stands.ContainsKey(candidate);
             return needsOthers && !HaveAllAnswered(context.State, vacancy) && ElectionRules.Judge(context.State, vacancy).Winner is null
@@ -101,7 +101,7 @@ public static partial class ClusterStateMachine
         foreach (Peer peer in state.Peers.Values)
         {
             if (!NonVoterRules.TakesPartInElections(state, peer) || peer.Name == vacancy.FormerHolder || Fitness.IsFenced(state, peer.Name)) continue;
-            if (!vacancy.Stands.ContainsKey(peer.Name) && !vacancy.Declines.ContainsKey(peer.Name)) return false;
+            if (!vacancy.HasAnswered(peer.Name)) return false;
         }
         return true;
     }
@@ -179,7 +179,7 @@ public static partial class ClusterStateMachine
     private static ImmutableArray<NodeName> Unanswered(ClusterState state, Vacancy vacancy) =>
     [
         .. state.Peers.Values.Where(peer => NonVoterRules.TakesPartInElections(state, peer)
-                && !vacancy.Stands.ContainsKey(peer.Name) && !vacancy.Declines.ContainsKey(peer.Name))
+                && !vacancy.HasAnswered(peer.Name))
             .Select(static peer => peer.Name),
     ];
 

@@ -45,7 +45,7 @@ internal static class ElectionTimeouts
 
     /// <summary>After a power loss, a member watches its old heartbeat before it can answer.</summary>
     private static long RebootDelayMs(ClusterState state, Vacancy vacancy) =>
-        state.Members.Any(member => member.Value.Presence == MemberPresence.Alive && !HasAnswered(vacancy, member.Key))
+        state.Members.Any(member => member.Value.Presence == MemberPresence.Alive && !vacancy.HasAnswered(member.Key))
             ? DirectoryOwnership.StandstillMs
             : 0;
 
@@ -54,12 +54,12 @@ internal static class ElectionTimeouts
 
     /// <summary>Whether the candidate of a switchover has yet to answer. A timeout opens the election to all members.</summary>
     private static bool AwaitsCandidate(ClusterState state, Vacancy vacancy) =>
-        state.Handover is not null && vacancy is { Reason: VacancyReason.Switchover, Candidate: { } candidate } && !HasAnswered(vacancy, candidate)
+        state.Handover is not null && vacancy is { Reason: VacancyReason.Switchover, Candidate: { } candidate } && !vacancy.HasAnswered(candidate)
         && state.Members.GetValueOrDefault(candidate) is { Presence: MemberPresence.Alive };
 
     /// <summary>Whether a member has withdrawn its answer after a round without a winner, as it does for a restart.</summary>
     private static bool AwaitsNewAnswer(ClusterState state, Vacancy vacancy) =>
-        vacancy.LastFruitlessIndex > 0 && vacancy.NewestAnswers.Keys.Any(node => !HasAnswered(vacancy, node)
+        vacancy.LastFruitlessIndex > 0 && vacancy.NewestAnswers.Keys.Any(node => !vacancy.HasAnswered(node)
             && state.Members.GetValueOrDefault(node) is { Presence: MemberPresence.Alive });
 
     /// <summary>The present winner of an election that is open to all members; null if there is none, or if it wins only as a last resort.</summary>
@@ -77,6 +77,4 @@ internal static class ElectionTimeouts
         state.Handover is not { AcceptsDataLoss: true }
         && state.Sync.Contains(winner.Node, winner.Incarnation)
         && vacancy.Stands.Values.All(stand => stand.Continuity == DataContinuity.Continuous || !state.Sync.Contains(stand.Node, stand.Incarnation));
-
-    private static bool HasAnswered(Vacancy vacancy, NodeName node) => vacancy.Stands.ContainsKey(node) || vacancy.Declines.ContainsKey(node);
 }

@@ -74,7 +74,7 @@ internal static class FileAnswerDecisions
         vacancy.Candidate != view.Self && view.State.Peers.Values.Any(peer =>
             peer.Name != view.Self && peer.Name != vacancy.FormerHolder && NonVoterRules.TakesPartInElections(view.State, peer)
             && view.State.Members.GetValueOrDefault(peer.Name) is { Presence: MemberPresence.Alive, Fence: null }
-            && !vacancy.Stands.ContainsKey(peer.Name) && !vacancy.Declines.ContainsKey(peer.Name));
+            && !vacancy.HasAnswered(peer.Name));
 
     /// <summary>A standby that has been open may still serve readers, so it restarts only for an election without a winner.</summary>
     private static bool IsNeeded(NodeView view, Vacancy vacancy) =>

@@ -44,7 +44,7 @@ internal static class SubstituteRules
         !state.IsStandbyCluster && vacancy.Candidate is null && CollationRules.DiffersFromPrimary(state, winner.Node)
         && state.Members.Values.Any(member => member.Name != vacancy.FormerHolder
             && member is { Presence: MemberPresence.Alive, Fence: null } && Fitness.WhyDeclines(member.Report) is null
-            && !vacancy.Stands.ContainsKey(member.Name) && !vacancy.Declines.ContainsKey(member.Name)
+            && !vacancy.HasAnswered(member.Name)
             && !CollationRules.DiffersFromPrimary(state, member.Name));
 
     /// <summary>Only such WAL can be continued by streaming from another member.</summary>

@@ -72,6 +72,6 @@ internal static class SupersedingRules
 
     private static bool MayHaveNewerTimeline(ClusterState state, Vacancy vacancy, Member member, Stand stand) =>
         member is { Presence: MemberPresence.Alive, Fence: null } && !state.IsNonVoter(member.Name)
-        && !vacancy.Stands.ContainsKey(member.Name) && !vacancy.Declines.ContainsKey(member.Name)
+        && !vacancy.HasAnswered(member.Name)
         && (member.Name == state.LatestPromotion!.Node || member.Report.Timeline > stand.Timeline);
 }

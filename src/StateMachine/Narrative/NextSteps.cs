@@ -187,7 +187,7 @@ public static class NextSteps
 
     /// <summary>The former leader, if it has not answered in the election.</summary>
     internal static NodeName? AbsentLeader(Vacancy vacancy) =>
-        vacancy.FormerHolder is { } former && !vacancy.Stands.ContainsKey(former) && !vacancy.Declines.ContainsKey(former)
+        vacancy.FormerHolder is { } former && !vacancy.HasAnswered(former)
             ? former
             : null;
 }

@@ -165,7 +165,7 @@ public static class Situations
         foreach (Decline decline in vacancy.Declines.Values) reasons.Add($"{decline.Node} declined: {decline.Reason}");
         foreach (Peer peer in state.Peers.Values)
         {
-            if (!NonVoterRules.TakesPartInElections(state, peer) || vacancy.Stands.ContainsKey(peer.Name) || vacancy.Declines.ContainsKey(peer.Name)) continue;
+            if (!NonVoterRules.TakesPartInElections(state, peer) || vacancy.HasAnswered(peer.Name)) continue;
             bool former = peer.Name == vacancy.FormerHolder;
             reasons.Add($"{peer.Name} {(former ? "is the old leader, and the election does not wait for its response" : "has not responded yet")}: {Doing(state, peer.Name)}");
         }

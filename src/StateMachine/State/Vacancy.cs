@@ -49,6 +49,9 @@ public sealed record Vacancy(
 
     /// <summary>The proposal of each node's newest stand, refusal or withdrawal: an older one that was delayed no longer counts.</summary>
     public ImmutableSortedDictionary<NodeName, CommandId> NewestAnswers { get; init; } = ImmutableSortedDictionary<NodeName, CommandId>.Empty;
+
+    /// <summary>Whether a node has entered the election or has declined.</summary>
+    internal bool HasAnswered(NodeName node) => Stands.ContainsKey(node) || Declines.ContainsKey(node);
 }
 
 /// <summary>A node's candidature: everything the election compares.</summary>
