@@ -113,11 +113,18 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             yield return (database[0], await QueryAsync(settings with { Database = database[0] }, sql, cancellation));
     }
 
-    public static async Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation)
+    public static Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation) =>
+        QueryAsync(settings, sql, makesChanges: false, cancellation);
+
+    /// <summary>Runs a query. Only one that <paramref name="makesChanges"/> is visible to pgaudit.</summary>
+    public static async Task<List<string[]>> QueryAsync(
+        PostgresSettings settings, string sql, bool makesChanges, CancellationToken cancellation)
     {
         try
         {
-            await using LocalServer server = LocalServer.ForVisit(settings, settings.Database, QueryLimit);
+            await using LocalServer server = makesChanges
+                ? LocalServer.Of(settings, QueryLimit)
+                : LocalServer.ForVisit(settings, settings.Database, QueryLimit);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             return await InventoryReader.RowsAsync(connection, sql, cancellation);
         }

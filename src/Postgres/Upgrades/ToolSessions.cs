@@ -22,7 +22,7 @@ internal sealed class ToolSessions(PostgresSettings settings)
         {
             if (activities.Values.Any(static activity => activity.HasAdvanced())) return true;
             if (calls++ % CallsPerSearch != 0) return false;
-            activities = SelectAsync("pid", CancellationToken.None).GetAwaiter().GetResult()
+            activities = OldCluster.QueryAsync(settings, Select("pid"), CancellationToken.None).GetAwaiter().GetResult()
                 .Select(static row => int.Parse(row[0], CultureInfo.InvariantCulture))
                 .ToDictionary(static pid => pid, pid => activities.GetValueOrDefault(pid) ?? new(pid, isServer: false));
             return false;
@@ -30,8 +30,9 @@ internal sealed class ToolSessions(PostgresSettings settings)
     }
 
     /// <summary>Ends the sessions. A session that waits does not notice that its client has gone, and keeps its locks.</summary>
-    public Task TerminateAsync(CancellationToken cancellation) => SelectAsync("pg_terminate_backend(pid)", cancellation);
+    public Task TerminateAsync(CancellationToken cancellation) =>
+        OldCluster.QueryAsync(settings, Select("pg_terminate_backend(pid)"), makesChanges: true, cancellation);
 
-    private Task<List<string[]>> SelectAsync(string value, CancellationToken cancellation) => OldCluster.QueryAsync(settings,
-        $"SELECT {value}::text FROM pg_stat_activity WHERE application_name = '{Name}' AND usename = session_user", cancellation);
+    private string Select(string value) =>
+        $"SELECT {value}::text FROM pg_stat_activity WHERE application_name = '{Name}' AND usename = session_user";
 }
