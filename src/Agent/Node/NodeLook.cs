@@ -219,6 +219,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Paths = rehearsals.LookAtPaths(applied.State, applied.IsCurrent),
             PendingRestart = [.. (status?.PendingRestart ?? []).Select(Masked)],
             ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress
+                : parts.Upgrades.Progress is { } copy ? copy
                 : seen.Server.Recovery.RestoreBusyMs >= ShownRestoreMs && voter.Cluster.Current.State.Leadership is not Led ? "fetching WAL from the archive" : "",
             HasOwnCertificate = voter.Certificates.Managed?.IsReplaced(parts.Instance.Settings) == true,
             RequiresTls = voter.Certificates.Managed?.IsRequired == true,

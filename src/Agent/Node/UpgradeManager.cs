@@ -26,6 +26,7 @@ internal sealed partial class UpgradeManager
     private ImmutableDictionary<UpgradeOrder, UpgradeOutcome> outcomes = ImmutableDictionary<UpgradeOrder, UpgradeOutcome>.Empty;
     private volatile Job? running;
     private volatile bool hasSwitched;
+    private long fetchedBytes;
     private (UpgradeParameters Asked, NodeName? Leader, long EndedMs)? lastCheck;
 
     /// <param name="voter">The node.</param>
@@ -40,6 +41,11 @@ internal sealed partial class UpgradeManager
 
     /// <summary>Whether the paths or the programs have changed, so that everything that serves the instance must be made again.</summary>
     public bool HasSwitched { get => hasSwitched; set => hasSwitched = value; }
+
+    /// <summary>How far the copy of the manifest has come; null while none runs.</summary>
+    public string? Progress => running is { Order.Job: UpgradeJob.Fetch }
+        ? $"copying the upgrade manifest: {Volatile.Read(ref fetchedBytes) >> 20} MB"
+        : null;
 
     /// <summary>What the core sees.</summary>
     /// <param name="major">The version of the programs in use, or 0.</param>
@@ -167,7 +173,9 @@ internal sealed partial class UpgradeManager
         MemberTask converted = state.Operation!.Step.Tasks[0];
         await using (FileStream manifest = File.Create(layout.ManifestFile))
         {
-            await voter.Raft.CopySharedFileAsync(state.Peers[converted.Node].RaftAddress, id, manifest, cancellation);
+            Volatile.Write(ref fetchedBytes, 0);
+            await voter.Raft.CopySharedFileAsync(state.Peers[converted.Node].RaftAddress, id, manifest, cancellation,
+                bytes => Volatile.Write(ref fetchedBytes, bytes));
             DurableFile.Flush(manifest);
             LogFetched(manifest.Length, converted.Node.Value);
         }

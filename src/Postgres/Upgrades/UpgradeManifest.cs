@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Buffers.Binary;
+using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
@@ -23,7 +25,12 @@ public static partial class UpgradeManifest
     /// <summary>The used length of a changed file that is not included. No file of a standby matches it.</summary>
     private const long Unusable = -1;
 
-    private enum Entry : byte { End, Directory, Tablespace, Content, Link }
+    /// <summary>The catalogs of all databases are nearly equal, so the window of 128 MB must span a whole database.</summary>
+    private static readonly ZstandardCompressionOptions Compression =
+        new() { Quality = 1, WindowLog2 = 27, EnableLongDistanceMatching = true };
+
+    /// <summary>The entries after <c>Compressed</c> are one Zstandard frame.</summary>
+    private enum Entry : byte { End, Directory, Tablespace, Content, Link, Compressed }
 
     /// <summary>The files of the old cluster that pg_upgrade may link.</summary>
     internal static IEnumerable<string> RelationFiles(UpgradeLayout layout, int from) => Walk(layout.Data, "base", from)
@@ -32,10 +39,20 @@ public static partial class UpgradeManifest
     /// <summary>Writes the manifest of the staged directory.</summary>
     internal static void Write(UpgradeLayout layout, ReusableFiles reusable, ControlData control, CancellationToken cancellation)
     {
-        long changedBytes = 0;
         using var file = new FileStream(layout.ManifestFile, FileMode.Create, FileAccess.ReadWrite, FileShare.Read, 1 << 20);
-        using var writer = new BinaryWriter(file, Encoding.UTF8, leaveOpen: true);
-        writer.Write(control.SystemIdentifier);
+        using var header = new BinaryWriter(file, Encoding.UTF8, leaveOpen: true);
+        header.Write(control.SystemIdentifier);
+        header.Write((byte)Entry.Compressed);
+        using (var entries = new BinaryWriter(new ZstandardStream(file, Compression, leaveOpen: true)))
+            WriteEntries(entries, layout, reusable, control, cancellation);
+        file.Position = 0;
+        file.Write(SHA256.HashData(file));
+    }
+
+    private static void WriteEntries(
+        BinaryWriter writer, UpgradeLayout layout, ReusableFiles reusable, ControlData control, CancellationToken cancellation)
+    {
+        long changedBytes = 0;
         IEnumerable<string> tops = Directory.GetDirectories(layout.Staged).Select(static path => Path.GetFileName(path));
         foreach ((string path, Entry kind) in tops.SelectMany(top => Walk(layout.Staged, top, control.MajorVersion)).Append(("PG_VERSION", Entry.Content)))
         {
@@ -61,8 +78,6 @@ public static partial class UpgradeManifest
             if (File.Exists(Path.Combine(layout.Staged, path))) WriteContent(path, Path.Combine(layout.Staged, path), (long)(end - (segment * segmentBytes)));
         }
         writer.Write((byte)Entry.End);
-        file.Position = 0;
-        file.Write(SHA256.HashData(file));
 
         void Begin(Entry kind, string path)
         {
@@ -76,7 +91,7 @@ public static partial class UpgradeManifest
             Begin(Entry.Content, path);
             writer.Write(content.Length);
             writer.Write(Math.Min(limit, content.Length));
-            Copy(content, Math.Min(limit, content.Length), file.Write);
+            Copy(content, Math.Min(limit, content.Length), writer.Write);
         }
     }
 
@@ -98,14 +113,27 @@ public static partial class UpgradeManifest
     internal static void Build(UpgradeLayout layout, ulong system, CancellationToken cancellation)
     {
         Verify(layout.ManifestFile, system);
-        UnixFileMode directoryMode = File.GetUnixFileMode(layout.Data), fileMode = DataFileMode.Of(layout.Data);
+        UnixFileMode directoryMode = File.GetUnixFileMode(layout.Data);
         Directory.CreateDirectory(layout.Staged, directoryMode);
         if (layout.StagedWal is { } wal)
             Directory.CreateSymbolicLink(Path.Combine(layout.Staged, "pg_wal"), Directory.CreateDirectory(wal, directoryMode).FullName);
         using var reader = new BinaryReader(File.OpenRead(layout.ManifestFile));
         reader.ReadUInt64();
+        BuildEntries(reader, layout, cancellation);
+        layout.SyncStaged();
+    }
+
+    private static void BuildEntries(BinaryReader reader, UpgradeLayout layout, CancellationToken cancellation)
+    {
+        UnixFileMode directoryMode = File.GetUnixFileMode(layout.Data), fileMode = DataFileMode.Of(layout.Data);
         for (Entry kind; (kind = (Entry)reader.ReadByte()) != Entry.End; cancellation.ThrowIfCancellationRequested())
         {
+            if (kind == Entry.Compressed)
+            {
+                using var entries = new BinaryReader(new ZstandardStream(reader.BaseStream, CompressionMode.Decompress));
+                BuildEntries(entries, layout, cancellation);
+                return;
+            }
             string path = ReadPath(reader), target = Path.Combine(layout.Staged, path);
             switch (kind)
             {
@@ -129,7 +157,6 @@ public static partial class UpgradeManifest
                     break;
             }
         }
-        layout.SyncStaged();
     }
 
     /// <summary>
@@ -178,12 +205,13 @@ public static partial class UpgradeManifest
 
     private static void Copy(Stream from, long bytes, Action<byte[], int, int> write)
     {
-        byte[] buffer = new byte[Math.Clamp(bytes, 0, 1 << 16)];
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(1 << 18);
         for (int count; bytes > 0; bytes -= count)
         {
             from.ReadExactly(buffer, 0, count = (int)Math.Min(bytes, buffer.Length));
             write(buffer, 0, count);
         }
+        ArrayPool<byte>.Shared.Return(buffer);
     }
 
     private static bool IsMap(string path) => Relation().Match(path).Groups[2].Success;

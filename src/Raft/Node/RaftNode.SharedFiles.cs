@@ -53,7 +53,8 @@ public sealed partial class RaftNode
 
     /// <summary>Copies the file that another node offers under a number.</summary>
     /// <exception cref="IOException">The node does not answer, or does not offer the file.</exception>
-    public async Task CopySharedFileAsync(string address, long number, Stream target, CancellationToken cancellation)
+    public async Task CopySharedFileAsync(
+        string address, long number, Stream target, CancellationToken cancellation, Action<long>? copiedBytes = null)
     {
         for (long offset = 0, failures = 0; ;)
         {
@@ -81,6 +82,7 @@ public sealed partial class RaftNode
             if (answer.Length == 1) return;
             await target.WriteAsync(answer.AsMemory(1), cancellation);
             (offset, failures) = (offset + answer.Length - 1, 0);
+            copiedBytes?.Invoke(offset);
         }
     }
 

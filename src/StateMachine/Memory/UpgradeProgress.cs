@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -18,7 +19,8 @@ internal static class UpgradeProgress
         switch (task.Kind)
         {
             case TaskKind.PrepareUpgrade:
-                return OfJob(own, new(UpgradeJob.Prepare, id));
+                // An older Raft leader does not check this.
+                return UpgradeRequest.WhyMixed(view.State) is { } mixed ? Failed(mixed) : OfJob(own, new(UpgradeJob.Prepare, id));
             case TaskKind.StopPrimary when view is { IsBusy: false, Server: ServerStopped }:
                 return FailureOf(ActionKind.Stop) is { } unclean ? Failed(unclean)
                     : view.Data is PresentData { ShutDownCleanly: true, IsStandby: false } data && !view.Verdict.Has(DataFinding.Reverted)

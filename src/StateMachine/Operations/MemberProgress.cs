@@ -35,7 +35,7 @@ internal static class MemberProgress
         return step.Tasks.FirstOrDefault(task => task.IsOpen && state.Members.ContainsKey(task.Node)) is { } open ? Await(open, state) : null;
     }
 
-    public static OperationMove Await(MemberTask task, ClusterState state)
+    public static OperationMove.Wait Await(MemberTask task, ClusterState state)
     {
         string work = task switch
         {
@@ -55,6 +55,6 @@ internal static class MemberProgress
             _ => "restart PostgreSQL",
         };
         Lsn replayed = state.Members.GetValueOrDefault(task.Node)?.Report.ReplayLsn ?? default;
-        return new OperationMove.Wait($"{task.Node} to {work}{Detail(state, task.Node)}", task.Node, replayed < task.Position ? replayed : default);
+        return new($"{task.Node} to {work}{Detail(state, task.Node)}", task.Node, replayed < task.Position ? replayed : default);
     }
 }

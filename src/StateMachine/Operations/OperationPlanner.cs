@@ -59,7 +59,11 @@ internal abstract record OperationMove
     /// <param name="For">What is missing.</param>
     /// <param name="On">The member whose work ends the wait, or null.</param>
     /// <param name="Position">The member's WAL position, if the wait is for that position to advance.</param>
-    public sealed record Wait(string For, NodeName? On = null, Lsn Position = default) : OperationMove;
+    public sealed record Wait(string For, NodeName? On = null, Lsn Position = default) : OperationMove
+    {
+        /// <summary>What the awaited members have done so far. If it is given, only its change counts as progress.</summary>
+        public string? Achieved { get; init; }
+    }
 
     public sealed record Advance(OperationStep Step, Command? With = null) : OperationMove;
 

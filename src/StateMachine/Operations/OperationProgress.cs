@@ -17,6 +17,7 @@ public sealed record OperationProgress(long StepIndex, long UnixMs)
 
     private long? WorksSinceUnixMs { get; init; }
     private (NodeName Node, Lsn Position)? Reached { get; init; }
+    private string? Achieved { get; init; }
 
     /// <summary>Takes note of the cluster state; null while no operation runs.</summary>
     public static OperationProgress? Observe(OperationProgress? known, PlanInput input)
@@ -24,7 +25,10 @@ public sealed record OperationProgress(long StepIndex, long UnixMs)
         if (input.State.Operation is not { } operation) return null;
         long now = input.UnixNowMs;
         if (known?.StepIndex != operation.StepIndex) known = new(operation.StepIndex, now);
-        if (OperationRules.MoveOf(operation, input) is not OperationMove.Wait { On: { } node } wait
+        OperationMove move = OperationRules.MoveOf(operation, input);
+        if (move is OperationMove.Wait { Achieved: { } achieved })
+            return achieved == known.Achieved ? known : known with { UnixMs = now, Achieved = achieved };
+        if (move is not OperationMove.Wait { On: { } node } wait
             || input.State.Members.GetValueOrDefault(node) is not { Presence: MemberPresence.Alive, Report: var report })
             return known with { WorksSinceUnixMs = null };
         long? since = Works(report, operation.Step.TaskOf(node)) ? known.WorksSinceUnixMs ?? now : null;

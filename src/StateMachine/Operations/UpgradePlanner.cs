@@ -20,8 +20,11 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
     private const string Check = "check", CatchUp = "catch-up", Stop = "stop-primary", Convert = "pg_upgrade", Copy = "copy-manifest",
         Start = "start-primary";
 
-    /// <summary>The least time that the standbys get for the shutdown checkpoint and the manifest. Clients wait meanwhile.</summary>
+    /// <summary>How long a standby that the commit needs may make no progress. Clients wait meanwhile.</summary>
     private const long CopyMs = 10_000;
+
+    /// <summary>How much longer the other standbys may take. Without it, a few milliseconds would decide about a clone.</summary>
+    private const long GraceMs = 2_000;
 
     private const double StepSeconds = 1800;
 
@@ -107,8 +110,8 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
             case Stop:
                 return new Advance(next with { Name = Convert, Tasks = [new(leader, TaskKind.RunUpgrade) { Position = step.Tasks[0].Result.Position }] });
             default:
-                // The manifest grows with the catalogs, as the run time of pg_upgrade does.
-                long copyMs = Math.Clamp(2 * (input.UnixNowMs - operation.ChangedUnixMs), CopyMs, Math.Max(CopyMs, step.TimeoutMs));
+                // A member reports its progress once in loop_wait.
+                long copyMs = parameters.Timeout is null ? CopyMs + (2 * state.Settings.LoopWaitMs) : step.TimeoutMs;
                 ImmutableArray<MemberTask> fetches = OfStandbys(state.Members.Keys, leader, TaskKind.FetchManifest, step.Tasks[0].Position);
                 return new Advance(new(Copy, copyMs) { Tasks = [step.Tasks[0], .. fetches] });
         }
@@ -122,21 +125,38 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
     private static ImmutableArray<MemberTask> OfStandbys(IEnumerable<NodeName> members, NodeName leader, TaskKind kind, Lsn position) =>
         [.. members.Where(node => node != leader).Select(node => new MemberTask(node, kind) { Position = position })];
 
-    /// <summary>A standby without proof is cloned later. The commit needs the reserve, and a standby that can take over if one exists.</summary>
+    /// <summary>
+    /// The commit needs the reserve, and a standby that can take over if one exists. Only those two prolong the write pause
+    /// while they make progress. A standby without proof is cloned later.
+    /// </summary>
     private static OperationMove AfterCopy(Operation operation, UpgradeParameters parameters, PlanInput input, Led led)
     {
-        (ClusterState state, MemberTask converted) = (input.State, operation.Step.Tasks[0]);
+        (ClusterState state, OperationStep step, MemberTask converted) = (input.State, operation.Step, operation.Step.Tasks[0]);
         bool Runs(MemberTask task) => state.Members.GetValueOrDefault(task.Node) is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
-        MemberTask[] standbys = [.. operation.Step.Tasks.Skip(1).Where(task => state.Members.ContainsKey(task.Node))];
-        if (standbys.FirstOrDefault(task => task.IsOpen && Runs(task)) is { } open && input.UnixNowMs < operation.DeadlineUnixMs)
-            return MemberProgress.Await(open, state);
+        MemberTask[] standbys = [.. step.Tasks.Skip(1).Where(task => state.Members.ContainsKey(task.Node))];
         MemberTask[] proven = [.. standbys.Where(task => task.State == TaskState.Done && Runs(task))];
-        string WhyUnproven(MemberTask? task) =>
-            task is { State: TaskState.Failed } ? task.Reason : "it is down, or did not replay the shutdown checkpoint in time";
-        if (parameters.Reserve is { } reserve && !proven.Any(task => task.Node.Value == reserve))
-            return new Fail($"the reserve {reserve} is not ready: {WhyUnproven(operation.Step.TaskOf(new(reserve)))}");
-        MemberTask[] heirs = [.. standbys.Where(task => task.Node.Value != parameters.Reserve && Fitness.WhyDeclines(state.Members[task.Node].Report) is null)];
-        if (heirs is [var heir, ..] && !heirs.Intersect(proven).Any()) return new Fail($"the standby {heir.Node} is not ready: {WhyUnproven(heir)}");
+        MemberTask[] working = [.. standbys.Where(task => task.IsOpen && Runs(task))];
+        OperationMove? AwaitOne(string role, MemberTask[] tasks)
+        {
+            if (tasks is [] || tasks.Intersect(proven).Any()) return null;
+            MemberTask[] open = [.. tasks.Intersect(working)];
+            string cause = tasks[0].State == TaskState.Failed ? tasks[0].Reason : "it is down";
+            if (open is []) return new Fail($"{role} {tasks[0].Node} is not ready: {cause}");
+            IEnumerable<string> achieved = open.Select(task => state.Members[task.Node].Report)
+                .Select(static report => $"{report.ReplayLsn} {report.ActionProgress}");
+            return MemberProgress.Await(open[0], state) with { Achieved = string.Join(',', achieved) };
+        }
+
+        MemberTask[] reserves = [.. standbys.Where(task => task.Node.Value == parameters.Reserve)];
+        MemberTask[] heirs = [.. standbys.Except(reserves).Where(task => Fitness.WhyDeclines(state.Members[task.Node].Report) is null)];
+        if (parameters.Reserve is not null && reserves is []) return new Fail($"the reserve {parameters.Reserve} is no longer a member");
+        OperationMove?[] needed = [AwaitOne("the reserve", reserves), AwaitOne("the standby", heirs)];
+        if ((needed.OfType<Fail>().FirstOrDefault() ?? needed[0] ?? needed[1]) is { } move) return move;
+        if (working is [var late, ..])
+        {
+            if (step.Node is null) return new Advance(step with { Node = led.Lease.Holder, TimeoutMs = GraceMs });
+            if (input.UnixNowMs < operation.DeadlineUnixMs) return MemberProgress.Await(late, state);
+        }
 
         (string patch, string undo, _) = RemovedParameters.Translate(state.Settings.Document, parameters.To);
         var upgrade = new MajorUpgrade(operation.Id, parameters.From, parameters.To, state.SystemIdentifier, converted.Result.SystemIdentifier,

@@ -38,6 +38,11 @@ internal static class UpgradeRequest
         _ => null,
     };
 
+    /// <summary>Why the agents cannot work together, or null. An older agent cannot read the manifest.</summary>
+    public static string? WhyMixed(ClusterState state) => state.FeatureLevel < FeatureLevels.CompressedManifestLevel
+        ? "the agents have different versions. Upgrade every agent first; 'patroni-raft list' names the older ones"
+        : null;
+
     /// <summary>Why a member cannot take part, or null.</summary>
     public static string? WhyNotReady(ClusterState state, int from)
     {
@@ -50,7 +55,7 @@ internal static class UpgradeRequest
             if (member.Report.Findings.Has(ProblemCodes.Archiving))
                 return $"WAL archiving fails on {peer.Name}, so the old version's archive would stay incomplete. Repair archive_command";
         }
-        return null;
+        return WhyMixed(state);
     }
 
     /// <summary>The standbys that could take over, and could therefore be the reserve. The best reserve comes first.</summary>

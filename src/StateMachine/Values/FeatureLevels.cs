@@ -156,4 +156,7 @@ public static class FeatureLevels
     /// replaces a member that has the needed WAL but may not lead.
     /// </summary>
     public const int FileAnswerLevel = 11;
+
+    /// <summary>The feature level from which the manifest of a major upgrade is compressed, and its copy reports progress.</summary>
+    public const int CompressedManifestLevel = 11;
 }
