@@ -117,6 +117,8 @@ internal sealed partial class UpgradeManager
                 ControlData made = await tool.ConvertAsync(state.Operation!.Step.Tasks[0].Position, state.Settings.PermanentSlots, cancellation);
                 Store(own => own with { Stage = UpgradeStage.Converted, NewSystem = made.SystemIdentifier, NewCheckpoint = made.CheckpointLocation.Value });
                 return "";
+            case UpgradeJob.Restartpoint:
+                return (await instance.Commands.CheckpointAsync(cancellation)).Error is { } error ? throw new IOException(error) : "";
             case UpgradeJob.Fetch:
                 await FetchAsync(order.Id, layout, state, cancellation);
                 return "";

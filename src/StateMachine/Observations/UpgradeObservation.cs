@@ -29,6 +29,8 @@ public enum UpgradeJob
     Prepare,
     /// <summary>Run pg_upgrade, and write the manifest.</summary>
     Convert,
+    /// <summary>Write a standby's dirty pages while pg_upgrade runs, so that its shutdown after the commit is short.</summary>
+    Restartpoint,
     /// <summary>Copy the manifest from the primary.</summary>
     Fetch,
     /// <summary>Delete the working directory, and enable the data directory again.</summary>

@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Upgrades;
 
@@ -31,6 +32,9 @@ internal static class UpgradeJobs
         if (task == TaskKind.PrepareUpgrade) return Once(UpgradeJob.Prepare, state.Operation!.Id);
         if (task == TaskKind.FetchManifest) return Once(UpgradeJob.Fetch, state.Operation!.Id);
         if (task == TaskKind.ConfirmReserve) return Once(UpgradeJob.Confirm, state.Operation!.Step.TaskOf(view.Self)!.Index);
+        if (state.Operation?.Step.Tasks is [{ Kind: TaskKind.RunUpgrade } conversion]
+            && view.Server is StandbyServer standby && (Lsn)standby.ReplayLsn > conversion.Position)
+            return Once(UpgradeJob.Restartpoint, state.Operation.Id);
         if (own.IsBehind(state, view.Data)) return null;
         if (own.Stage != UpgradeStage.None && !IsWanted(state, own.Id)) return UntilDone(UpgradeJob.Discard, own.Id);
         if (state.Leadership is not Led) return null;
