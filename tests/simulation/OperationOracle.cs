@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -27,12 +28,23 @@ internal sealed class OperationOracle(World world)
 
     public void Runs(Operation operation)
     {
+        if (IsUndisturbed) CheckUpgradedSet(operation);
         if (!IsUndisturbed || operation.Kind != RollingRestartParameters.Kind) return;
         SimNode[] down = [.. before.Keys.Where(static node => node.Pg.State is not (Processes.Primary or Processes.Standby))];
         if (down.Length > 1) throw new InvariantViolation("op", $"{down[0].Name} and {down[1].Name} are down at once in step {operation.Step.Name}");
         SyncState set = world.Log.State.Sync;
         if (down is [{ Pg.StandbySignal: true } replica] && operation.Step.Name == "restart" && before.Count > 2 && set.Contains(replica.Name, replica.Pg.Incarnation))
             throw new InvariantViolation("op", $"{replica.Name} restarts while it is in the synchronous set");
+    }
+
+    /// <summary>The new version commits alone only if its standbys take longer than a restart may.</summary>
+    private void CheckUpgradedSet(Operation operation)
+    {
+        ClusterState state = world.Log.State;
+        if (state is not { Upgrade: { } upgrade, Sync: { Leader: { } leader, Standbys.IsEmpty: true } } || upgrade.Id != operation.Id) return;
+        if (world.NodeOf(leader)!.WallClock - upgrade.UnixMs < OnlyStandby.ReturnMs && upgrade.Proven.FirstOrDefault(member =>
+            member.Node != upgrade.Reserve && !state.Members[member.Node].Report.Tags.NoSync) is { } standby)
+            throw new InvariantViolation("op", $"{leader} commits alone while {standby.Node} upgrades its files");
     }
 
     /// <summary>A member begins an action for a task.</summary>
@@ -48,6 +60,9 @@ internal sealed class OperationOracle(World world)
         void Violated(string what) => throw new InvariantViolation("op", $"{operation.Kind} {operation.Status} ({operation.Reason}), but {what}");
 
         if (operation.Reason.Length == 0) Violated("has no reason");
+        if (IsUndisturbed && world.Log.State.Upgrade is { } upgrade && upgrade.Id == operation.Id
+            && upgrade.Proven.FirstOrDefault(member => world.NodeOf(member.Node)!.Pg.Incarnation != member.Incarnation) is { } cloned)
+            Violated($"{cloned.Node} was cloned");
         if (operation.Status != OperationStatus.Succeeded)
         {
             if (IsUndisturbed) Violated("met no fault");

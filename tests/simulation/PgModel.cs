@@ -160,7 +160,9 @@ internal sealed class PgModel(World world, SimHost host)
     {
         Incarnation incarnation = Incarnation;
         Adopt(wal, systemIdentifier);
-        (Incarnation, Control, StandbySignal, MinRecovery, MinRecoveryTimeline) = (incarnation, ControlState.ShutDown, false, 0, default);
+        (Incarnation, Control, StandbySignal) = (incarnation, ControlState.ShutDown, false);
+        // Recovery never begins in the old version's WAL.
+        (MinRecovery, MinRecoveryTimeline) = (CheckpointAt, default);
         Slots.Forget();
     }
 

@@ -113,7 +113,8 @@ internal sealed class UpgradeModel(World world, SimNode node)
     private IEnumerable<int> Switch(ClusterState state)
     {
         MajorUpgrade upgrade = state.Upgrade!;
-        yield return world.Rng.Between(20, 600);
+        // A standby writes all catalogs.
+        yield return world.Rng.Between(20, Seen.Stage == UpgradeStage.Fetched ? 6000 : 600);
         if (Seen.Stage != UpgradeStage.Switching)
         {
             if (world.Log.State.Upgrade!.KeptReserve == node.Name) throw new InvariantViolation("up", $"the reserve {node.Name} changes its version");
@@ -121,7 +122,7 @@ internal sealed class UpgradeModel(World world, SimNode node)
                 && Pg is { HasData: true, Control: ControlState.ShutDownInRecovery } && Wal.LsnOf(Pg.Replayed - 1) == upgrade.Shutdown.Lsn;
             bool isLinked = !upgrade.IsRolledBack && Seen.Id == upgrade.Id && (Seen.Stage == UpgradeStage.Converted || isProven);
             (Wal Wal, ulong System)? result = isLinked ? staged : null;
-            if (isLinked && state.Sync.Leader == node.Name) Pg.Sync.Write(SyncNames.Blocked);
+            if (isLinked && state.Sync.Leader == node.Name) Pg.Sync.Write(state.Sync.CoveringNames());
             afterSwitch = () =>
             {
                 if (result is { } made) Pg.TakeUpgraded(made.Wal, made.System);

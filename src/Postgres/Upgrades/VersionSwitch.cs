@@ -56,9 +56,10 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         // The empty directory of a new member stays as it is, because it may be a mount point.
         if (hasOld && !isThere) Directory.CreateDirectory(layout.Staged, UpgradeLayout.OwnerOnly);
         string? stagedConfig = StageConfiguration(files, config);
-        // The old names may not match the synchronous set of the commit. No commit is acknowledged until the agent has set new ones.
+        // The old names may not match the synchronous set of the commit. To replace blocking names, the agent would weaken the set.
         if (isLinked && state.Sync.Leader == Old.Name)
-            new SynchronousNames(Old with { DataDir = layout.Staged, ConfigDir = stagedConfig }).Write(SyncNames.Blocked.ToString(), false);
+            new SynchronousNames(Old with { DataDir = layout.Staged, ConfigDir = stagedConfig })
+                .Write(state.Sync.CoveringNames().ToString(), false);
 
         if (hasOld) SetAside(from, isLinked);
         if (isLinked && layout.Wal is { } wal) steps.Add(new(layout.StagedWal!, wal));

@@ -32,7 +32,9 @@ public static class Lineages
             || latest.Epoch.Generation != state.Generation || (state.PendingPromotions ?? []).Any(pending => pending.Node == node)) return false;
         // A copy of the primary's volume is on the cluster's timeline too, but it has a new incarnation.
         bool hasAdvanced = state.Members.GetValueOrDefault(node)?.Report is { } before && before.Incarnation == report.Incarnation
-            && before.Timeline < report.Timeline;
+            && before.Timeline < report.Timeline
+            // A standby that has upgraded its own files begins again at timeline 1.
+            && (before.SystemIdentifier == report.SystemIdentifier || state.FeatureLevel < FeatureLevels.UpgradedTimelineLevel);
         return report.Timeline > latest.Timeline
             || (hasAdvanced && !state.Lineage.Any(promotion => promotion.Node == node && promotion.Timeline == report.Timeline));
     }

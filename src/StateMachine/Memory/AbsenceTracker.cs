@@ -49,7 +49,8 @@ public sealed record AbsenceTracker(long SinceMs)
 
     /// <summary>
     /// Whether the member is starting or about to start, after a clean stop that its agent has outlived. After a restart,
-    /// a running standby counts too, because it connects only when it has replayed the WAL that it has.
+    /// a running standby counts too, because it connects only when it has replayed the WAL that it has. In a major
+    /// upgrade, the last report can be from before the standby's shutdown.
     /// </summary>
     internal bool IsReturning(ClusterState state, Member member, long nowMs) =>
         (IsAfterStart || IsRestart) && member.Presence == MemberPresence.Alive
@@ -58,9 +59,11 @@ public sealed record AbsenceTracker(long SinceMs)
         && member.Report.State switch
         {
             PostgresState.Stopping or PostgresState.Stopped or PostgresState.Starting or PostgresState.Restarting => true,
-            PostgresState.Running => IsRestart || member.Report.Role == PostgresRole.Primary,
+            PostgresState.Running => IsRestart || member.Report.Role == PostgresRole.Primary || IsUpgrading(state),
             _ => false,
         };
+
+    private static bool IsUpgrading(ClusterState state) => state.Upgrade is { } upgrade && state.Operation?.Id == upgrade.Id;
 
     private static bool IsRestarting(Member member) =>
         member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Restarting };
@@ -70,7 +73,7 @@ public sealed record AbsenceTracker(long SinceMs)
 
     /// <summary>Such a former primary has shut down with its agent, or needs crash recovery and a rewind first.</summary>
     private static bool WasReplacedUnplanned(ClusterState state, Member member) =>
-        member.Report.Timeline < state.LatestPromotion?.Timeline
+        member.Report.Timeline < state.LatestPromotion?.Timeline && !IsUpgrading(state)
         && state.Evidence.Vacancies.LastOrDefault() is { } vacancy && vacancy.FormerHolder == member.Name
         && vacancy is not { Reason: VacancyReason.Switchover or VacancyReason.Failover, ShutdownLsn.IsValid: true };
 

@@ -70,7 +70,11 @@ internal static class NodeReport
 
     /// <summary>Until the data can be read, the last report describes it. Another incarnation would mean that it was replaced.</summary>
     private static MemberReport? Earlier(NodeObservation world) =>
-        UnreadDataRules.IsAwaited(world) ? world.State.Members.GetValueOrDefault(world.Self)?.Report : null;
+        UnreadDataRules.IsAwaited(world) || IsBeingRenamed(world) ? world.State.Members.GetValueOrDefault(world.Self)?.Report : null;
+
+    /// <summary>A change of the major version takes the data directory away for a moment.</summary>
+    private static bool IsBeingRenamed(NodeObservation world) => world.Data is not PresentData
+        && (world.Upgrade.Stage == UpgradeStage.Switching || world.Action.Running == ActionKind.ChangeVersion);
 
     /// <summary>The flushed position, or null. Only PostgreSQL's own answer counts, and only for WAL of the recorded timelines.</summary>
     private static WalPosition? Flushed(NodeView view)
@@ -191,6 +195,7 @@ internal static class NodeReport
             PresentData { ShutDownCleanly: true } => PostgresState.Stopped,
             PresentData when known.Actions.Last is { Succeeded: false, Kind: ActionKind.StartPrimary or ActionKind.StartStandby } => PostgresState.StartFailed,
             UnusableData when world.Upgrade.Stage >= UpgradeStage.Converting => PostgresState.Stopped,
+            _ when IsBeingRenamed(world) => PostgresState.Stopped,
             UnusableData when UnreadDataRules.IsAwaited(world) => PostgresState.Starting,
             // In pause people start and stop it as they like, and by which signal is their business.
             PresentData when world is { StateIsCurrent: true, State.Settings.Pause: true } => PostgresState.Stopped,

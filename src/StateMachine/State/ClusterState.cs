@@ -346,6 +346,11 @@ public sealed record SyncState(NodeName? Leader, ImmutableArray<SyncMember> Stan
             .OrderBy(static member => member.Node),
     ];
 
+    /// <summary>Names under which every commit keeps the promise of this set. Without a promise, they block commits.</summary>
+    public SyncNames CoveringNames() => Standbys.Length > Quorum
+        ? new([.. Standbys.Select(static member => member.Node)], Standbys.Length - Quorum)
+        : SyncNames.Blocked;
+
     /// <summary>Whether a node with this life of its data is a standby of the set.</summary>
     public bool Contains(NodeName node, Incarnation incarnation)
     {

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -73,6 +74,16 @@ public sealed class UpgradePauseTests
         Finish("b c");
         Assert.InRange(Pass(600, copying: "d"), 45, 46);
         AssertRolledBack();
+    }
+
+    [Fact]
+    public void Commits_wait_for_a_standby_that_has_not_reported_its_shutdown_yet()
+    {
+        ReachCopy();
+        Finish("b c d");
+        Pass(1);
+        var absence = new AbsenceTracker(0) { IsAfterStart = true };
+        Assert.True(absence.IsReturning(cluster.State, cluster.State.Members[new("b")], nowMs: 5_000));
     }
 
     [Fact]
