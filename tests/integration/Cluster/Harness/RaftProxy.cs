@@ -30,6 +30,9 @@ internal sealed class RaftProxy : IDisposable
     /// <summary>Whether new connections are closed at once. Existing connections stay open.</summary>
     public bool RefusesNew { get; set; }
 
+    /// <summary>The rate at which the node answers on each connection; null for no limit.</summary>
+    public int? AnswerBytesPerSecond { get; set; }
+
     /// <summary>Cuts all connections and lets none through, or lets them through again.</summary>
     public void Cut(bool value)
     {
@@ -62,6 +65,16 @@ internal sealed class RaftProxy : IDisposable
         }
     }
 
+    private async Task AnswerAsync(Stream node, Stream client)
+    {
+        byte[] buffer = new byte[1 << 16];
+        for (int count; (count = await node.ReadAsync(buffer, ending.Token)) > 0;)
+        {
+            if (AnswerBytesPerSecond is { } rate) await Task.Delay(count * 1000 / rate, ending.Token);
+            await client.WriteAsync(buffer.AsMemory(0, count), ending.Token);
+        }
+    }
+
     private async Task PassAsync(TcpClient from)
     {
         using var to = new TcpClient();
@@ -74,7 +87,7 @@ internal sealed class RaftProxy : IDisposable
                 open.Add(to);
             }
             await to.ConnectAsync(IPAddress.Loopback, TargetPort, ending.Token);
-            await Task.WhenAny(from.GetStream().CopyToAsync(to.GetStream(), ending.Token), to.GetStream().CopyToAsync(from.GetStream(), ending.Token));
+            await Task.WhenAny(from.GetStream().CopyToAsync(to.GetStream(), ending.Token), AnswerAsync(to.GetStream(), from.GetStream()));
         }
         catch (Exception e) when (e is IOException or SocketException or OperationCanceledException or ObjectDisposedException or InvalidOperationException)
         {
