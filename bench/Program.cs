@@ -4,6 +4,7 @@ using Patroni.Raft.Bench;
 using Patroni.Raft.Bench.Faults;
 using Patroni.Raft.Bench.Load;
 using Patroni.Raft.Bench.Profile;
+using Patroni.Raft.Bench.Upgrade;
 
 const string Usage = """
     Measures patroni-raft against Patroni with etcd on this machine and prints one markdown table. Start it with bench/run.
@@ -16,8 +17,8 @@ const string Usage = """
                                   run only when named, and print their own tables
       --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
       --rollouts N                rolling restarts and switchovers, with --only rolling (default 20)
-      --scales N,N                scale factors of pgbench, with --only upgrade (default 34,340: about 500 MB and 5 GB; 0 for none)
-      --relations N               size of the large schema, with --only upgrade (default 15000; 0 omits it)
+      --contents D:R:M,...        databases, relations and megabytes, with --only upgrade (default 0:0:500,50:0:0,0:15000:0)
+      --megabits N                the rate at which the primary can send, with --only upgrade (default 100)
       --faults NAME[,NAME...]     only these rows of the fault matrix
       --parallel N                clusters of the fault matrix that run at the same time (default 5)
       --runs N                    repetitions of every scenario (default 5; 50 with --only rejoin)
@@ -155,10 +156,9 @@ try
 
     if (only.Contains("upgrade"))
     {
-        int[] scales = [.. values.GetValueOrDefault("scales", "34,340").Split(',').Except(["0"])
-            .Select(static scale => int.Parse(scale, CultureInfo.InvariantCulture))];
-        exitCode = await new UpgradeTable(workplace, Tool("BENCH_NEW_POSTGRES"), options.Repetitions)
-            .PrintAsync(scales, Number("relations", 15_000), stop.Token) ? 0 : 1;
+        var contents = values.GetValueOrDefault("contents", "0:0:500,50:0:0,0:15000:0").Split(',').Select(UpgradeContent.Parse);
+        exitCode = await new UpgradeTable(workplace, Tool("BENCH_NEW_POSTGRES"), Number("megabits", 100))
+            .PrintAsync([.. contents], options.Repetitions, stop.Token) ? 0 : 1;
     }
 
     if (only is ["load"])

@@ -144,6 +144,10 @@ internal sealed class NodeNetwork : IDisposable
         ? ["/usr/sbin/tc", "qdisc", "replace", "dev", "eth0", "root", "netem", "delay", "150ms", "75ms"]
         : ["/usr/sbin/tc", "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", "400kbit", "burst", "8kb", "latency", "400ms"]));
 
+    /// <summary>Limits the rate at which a node sends, to all receivers together.</summary>
+    public void Limit(int node, int megabits) => Shell.Run("nsenter", Inside(node,
+        "/usr/sbin/tc", "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", $"{megabits}mbit", "burst", "128kb", "latency", "50ms"));
+
     /// <summary>Ends every cut, loss and delay.</summary>
     public void Heal()
     {
