@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Upgrades;
@@ -47,6 +48,23 @@ public sealed class UpgradeFilesTests : IDisposable
     {
         File.WriteAllBytes(Path.Combine(root, "manifest"), new byte[bytes]);
         Assert.ThrowsAny<IOException>(() => UpgradeManifest.Verify(Path.Combine(root, "manifest"), 0));
+    }
+
+    /// <summary>A reserve keeps its manifest until the finish, and can get a new agent meanwhile.</summary>
+    [Fact]
+    public void An_uncompressed_manifest_of_feature_level_10_opens()
+    {
+        UpgradeLayout layout = LayoutOf(Make("data"));
+        Make("data.upgrade");
+        byte[] body =
+        [
+            .. BitConverter.GetBytes(7ul), 1, 4, .. "base"u8,
+            3, 10, .. "PG_VERSION"u8, .. BitConverter.GetBytes(3L), .. BitConverter.GetBytes(3L), .. "17\n"u8, 0,
+        ];
+        File.WriteAllBytes(layout.ManifestFile, [.. body, .. SHA256.HashData(body)]);
+        UpgradeManifest.Build(layout, 7, CancellationToken.None);
+        Assert.True(Directory.Exists(Path.Combine(layout.Staged, "base")));
+        Assert.Equal("17\n", File.ReadAllText(Path.Combine(layout.Staged, "PG_VERSION")));
     }
 
     [Fact]
