@@ -22,9 +22,10 @@ public static partial class ClusterStateMachine
         string rule = context.Move(ClusterTrigger.Upgrade, new Elected(lease));
         context.Record(rule, new UpgradeCommitted(upgrade.From, upgrade.To, upgrade.NewSystem, upgrade.Reserve));
         context.Record(rule, new LeaderElected(default, lease.Holder, lease.Epoch, []));
-        // These standbys have every commit, and keep their incarnations. The new primary starts with names that make commits wait.
+        // These standbys have every commit, and keep their incarnations. The new primary starts with their names.
         ImmutableArray<SyncMember> standbys = upgrade.Proven.RemoveAll(member => member.Node == upgrade.Reserve
-            || old.Members.GetValueOrDefault(member.Node) is not { } known || !known.Report.CanBeSynchronous);
+            || old.Members.GetValueOrDefault(member.Node) is not { } known || !known.Report.CanBeSynchronous
+            || (old.FeatureLevel >= FeatureLevels.UpgradedStandbyLevel && !SiteChoice.Of(old, lease.Holder).Allows(known.Report.Site)));
         ChangeSet(context, rule, old.Sync with { Standbys = standbys, Quorum = 0 });
         return context.Accept();
     }

@@ -34,7 +34,7 @@ public static class Lineages
         bool hasAdvanced = state.Members.GetValueOrDefault(node)?.Report is { } before && before.Incarnation == report.Incarnation
             && before.Timeline < report.Timeline
             // A standby that has upgraded its own files begins again at timeline 1.
-            && (before.SystemIdentifier == report.SystemIdentifier || state.FeatureLevel < FeatureLevels.UpgradedTimelineLevel);
+            && (before.SystemIdentifier == report.SystemIdentifier || state.FeatureLevel < FeatureLevels.UpgradedStandbyLevel);
         return report.Timeline > latest.Timeline
             || (hasAdvanced && !state.Lineage.Any(promotion => promotion.Node == node && promotion.Timeline == report.Timeline));
     }

@@ -59,11 +59,12 @@ public sealed record AbsenceTracker(long SinceMs)
         && member.Report.State switch
         {
             PostgresState.Stopping or PostgresState.Stopped or PostgresState.Starting or PostgresState.Restarting => true,
-            PostgresState.Running => IsRestart || member.Report.Role == PostgresRole.Primary || IsUpgrading(state),
+            PostgresState.Running => IsRestart || member.Report.Role == PostgresRole.Primary || HasOldVersion(state, member),
             _ => false,
         };
 
-    private static bool IsUpgrading(ClusterState state) => state.Upgrade is { } upgrade && state.Operation?.Id == upgrade.Id;
+    private static bool HasOldVersion(ClusterState state, Member member) =>
+        member.Report.SystemIdentifier == state.Upgrade?.OtherSystem;
 
     private static bool IsRestarting(Member member) =>
         member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Restarting };
@@ -73,7 +74,7 @@ public sealed record AbsenceTracker(long SinceMs)
 
     /// <summary>Such a former primary has shut down with its agent, or needs crash recovery and a rewind first.</summary>
     private static bool WasReplacedUnplanned(ClusterState state, Member member) =>
-        member.Report.Timeline < state.LatestPromotion?.Timeline && !IsUpgrading(state)
+        member.Report.Timeline < state.LatestPromotion?.Timeline && !HasOldVersion(state, member)
         && state.Evidence.Vacancies.LastOrDefault() is { } vacancy && vacancy.FormerHolder == member.Name
         && vacancy is not { Reason: VacancyReason.Switchover or VacancyReason.Failover, ShutdownLsn.IsValid: true };
 

@@ -33,6 +33,7 @@ internal static class NodeReport
             Incarnation = data?.Incarnation ?? earlier?.Incarnation ?? default,
             SystemIdentifier = data?.SystemIdentifier ?? earlier?.SystemIdentifier ?? 0,
             Role = earlier?.Role ?? RoleIn(world.State, world.Self, RoleOf(server, world.Data)),
+            Timeline = earlier is not null && IsBeingRenamed(world) ? earlier.Timeline : world.Report.Timeline,
             Origin = known.Actions.Origin,
         };
     }

@@ -61,8 +61,8 @@ internal abstract record OperationMove
     /// <param name="Position">The member's WAL position, if the wait is for that position to advance.</param>
     public sealed record Wait(string For, NodeName? On = null, Lsn Position = default) : OperationMove
     {
-        /// <summary>What the awaited members have done so far. If it is given, only its change counts as progress.</summary>
-        public string? Achieved { get; init; }
+        /// <summary>How far each awaited member has come. If any is given, only a value that is new counts as progress.</summary>
+        public ImmutableArray<string> Achieved { get; init; } = [];
     }
 
     public sealed record Advance(OperationStep Step, Command? With = null) : OperationMove;

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -17,7 +18,7 @@ public sealed record OperationProgress(long StepIndex, long UnixMs)
 
     private long? WorksSinceUnixMs { get; init; }
     private (NodeName Node, Lsn Position)? Reached { get; init; }
-    private string? Achieved { get; init; }
+    private ImmutableHashSet<string> Achieved { get; init; } = [];
 
     /// <summary>Takes note of the cluster state; null while no operation runs.</summary>
     public static OperationProgress? Observe(OperationProgress? known, PlanInput input)
@@ -26,8 +27,8 @@ public sealed record OperationProgress(long StepIndex, long UnixMs)
         long now = input.UnixNowMs;
         if (known?.StepIndex != operation.StepIndex) known = new(operation.StepIndex, now);
         OperationMove move = OperationRules.MoveOf(operation, input);
-        if (move is OperationMove.Wait { Achieved: { } achieved })
-            return achieved == known.Achieved ? known : known with { UnixMs = now, Achieved = achieved };
+        if (move is OperationMove.Wait { Achieved: [_, ..] achieved })
+            return known.Achieved.IsSupersetOf(achieved) ? known : known with { UnixMs = now, Achieved = known.Achieved.Union(achieved) };
         if (move is not OperationMove.Wait { On: { } node } wait
             || input.State.Members.GetValueOrDefault(node) is not { Presence: MemberPresence.Alive, Report: var report })
             return known with { WorksSinceUnixMs = null };

@@ -20,12 +20,6 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
     private const string Check = "check", CatchUp = "catch-up", Stop = "stop-primary", Convert = "pg_upgrade", Copy = "copy-manifest",
         Start = "start-primary";
 
-    /// <summary>How long a standby that the commit needs may make no progress. Clients wait meanwhile.</summary>
-    private const long CopyMs = 10_000;
-
-    /// <summary>How much longer the other standbys may take. Without it, a few milliseconds would decide about a clone.</summary>
-    private const long GraceMs = 2_000;
-
     private const double StepSeconds = 1800;
 
     public override string Kind => onlyChecks ? UpgradeParameters.CheckKind : UpgradeParameters.Kind;
@@ -110,10 +104,8 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
             case Stop:
                 return new Advance(next with { Name = Convert, Tasks = [new(leader, TaskKind.RunUpgrade) { Position = step.Tasks[0].Result.Position }] });
             default:
-                // A member reports its progress once in loop_wait.
-                long copyMs = parameters.Timeout is null ? CopyMs + (2 * state.Settings.LoopWaitMs) : step.TimeoutMs;
                 ImmutableArray<MemberTask> fetches = OfStandbys(state.Members.Keys, leader, TaskKind.FetchManifest, step.Tasks[0].Position);
-                return new Advance(new(Copy, copyMs) { Tasks = [step.Tasks[0], .. fetches] });
+                return new Advance(new(Copy, step.TimeoutMs) { Tasks = [step.Tasks[0], .. fetches] });
         }
     }
 
@@ -125,43 +117,16 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
     private static ImmutableArray<MemberTask> OfStandbys(IEnumerable<NodeName> members, NodeName leader, TaskKind kind, Lsn position) =>
         [.. members.Where(node => node != leader).Select(node => new MemberTask(node, kind) { Position = position })];
 
-    /// <summary>
-    /// The commit needs the reserve, and a standby that can take over if one exists. Only those two prolong the write pause
-    /// while they make progress. A standby without proof is cloned later.
-    /// </summary>
     private static OperationMove AfterCopy(Operation operation, UpgradeParameters parameters, PlanInput input, Led led)
     {
-        (ClusterState state, OperationStep step, MemberTask converted) = (input.State, operation.Step, operation.Step.Tasks[0]);
-        bool Runs(MemberTask task) => state.Members.GetValueOrDefault(task.Node) is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
-        MemberTask[] standbys = [.. step.Tasks.Skip(1).Where(task => state.Members.ContainsKey(task.Node))];
-        MemberTask[] proven = [.. standbys.Where(task => task.State == TaskState.Done && Runs(task))];
-        MemberTask[] working = [.. standbys.Where(task => task.IsOpen && Runs(task))];
-        OperationMove? AwaitOne(string role, MemberTask[] tasks)
-        {
-            if (tasks is [] || tasks.Intersect(proven).Any()) return null;
-            MemberTask[] open = [.. tasks.Intersect(working)];
-            string cause = tasks[0].State == TaskState.Failed ? tasks[0].Reason : "it is down";
-            if (open is []) return new Fail($"{role} {tasks[0].Node} is not ready: {cause}");
-            IEnumerable<string> achieved = open.Select(task => state.Members[task.Node].Report)
-                .Select(static report => $"{report.ReplayLsn} {report.ActionProgress}");
-            return MemberProgress.Await(open[0], state) with { Achieved = string.Join(',', achieved) };
-        }
+        var copies = new ManifestCopies(operation, parameters, input);
+        if (copies.Next(led.Lease.Holder) is { } move) return move;
 
-        MemberTask[] reserves = [.. standbys.Where(task => task.Node.Value == parameters.Reserve)];
-        MemberTask[] heirs = [.. standbys.Except(reserves).Where(task => Fitness.WhyDeclines(state.Members[task.Node].Report) is null)];
-        if (parameters.Reserve is not null && reserves is []) return new Fail($"the reserve {parameters.Reserve} is no longer a member");
-        OperationMove?[] needed = [AwaitOne("the reserve", reserves), AwaitOne("the standby", heirs)];
-        if ((needed.OfType<Fail>().FirstOrDefault() ?? needed[0] ?? needed[1]) is { } move) return move;
-        if (working is [var late, ..])
-        {
-            if (step.Node is null) return new Advance(step with { Node = led.Lease.Holder, TimeoutMs = GraceMs });
-            if (input.UnixNowMs < operation.DeadlineUnixMs) return MemberProgress.Await(late, state);
-        }
-
+        (ClusterState state, MemberTask converted) = (input.State, operation.Step.Tasks[0]);
         (string patch, string undo, _) = RemovedParameters.Translate(state.Settings.Document, parameters.To);
         var upgrade = new MajorUpgrade(operation.Id, parameters.From, parameters.To, state.SystemIdentifier, converted.Result.SystemIdentifier,
             new(led.Promotion.Timeline, converted.Position), converted.Result.Position,
-            [.. proven.Select(static task => new SyncMember(task.Node, task.Result.Incarnation))],
+            [.. copies.Proven.Select(static task => new SyncMember(task.Node, task.Result.Incarnation))],
             parameters.Reserve is { } name ? new NodeName(name) : null, parameters.BinDir, undo);
         return new Advance(new(Start, Milliseconds(parameters.Timeout ?? StepSeconds)) { Node = led.Lease.Holder },
             new CommitUpgrade(led.Lease.Epoch, upgrade, patch));

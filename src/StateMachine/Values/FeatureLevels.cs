@@ -160,6 +160,9 @@ public static class FeatureLevels
     /// <summary>The feature level from which the manifest of a major upgrade is compressed, and its copy reports progress.</summary>
     public const int CompressedManifestLevel = 11;
 
-    /// <summary>The feature level from which the first timeline of an upgraded standby does not count as a promotion.</summary>
-    public const int UpgradedTimelineLevel = 11;
+    /// <summary>
+    /// The feature level from which the first timeline of an upgraded standby does not count as a promotion, and the
+    /// synchronous set of an upgrade obeys <c>synchronous_cross_site</c>.
+    /// </summary>
+    public const int UpgradedStandbyLevel = 11;
 }

@@ -14,6 +14,7 @@ public sealed class UpgradePauseTests
     private static readonly NodeName A = new("a");
     private readonly TestCluster cluster = TestCluster.LedWith("""{"ttl":30,"loop_wait":1}""", "a", "b", "c", "d");
     private OperationProgress? progress;
+    private int copied;
 
     private bool IsCopying => cluster.State.Operation?.Step.Name == Copy;
 
@@ -55,12 +56,35 @@ public sealed class UpgradePauseTests
         Assert.Equal("b c d", Proven);
     }
 
-    [Theory]
-    [InlineData("b c", "d")]
-    [InlineData("d", "b c")]
-    public void A_needed_standby_that_stands_still_rolls_the_upgrade_back(string quick, string stuck)
+    [Fact]
+    public void A_standby_that_can_confirm_commits_is_needed_beside_a_quicker_one_that_cannot()
+    {
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":"quorum"}""", 0));
+        cluster.Accept(new TouchMember(new("b"), cluster.State.Members[new("b")].Report with { TagsJson = """{"nosync":true}""" }));
+        ReachCopy();
+        Finish("b d");
+        Assert.Equal(60, Pass(60, copying: "c"));
+        Finish("c");
+        Pass(1);
+        Assert.Equal("b c d", Proven);
+    }
+
+    [Fact]
+    public void A_copy_that_begins_again_and_again_is_no_progress()
     {
         ReachCopy();
+        Finish("b c");
+        Assert.InRange(Pass(600, copying: "d", restartsAfter: 5), 16, 18);
+        AssertRolledBack();
+    }
+
+    [Theory]
+    [InlineData("b c", "d", "")]
+    [InlineData("d", "b c", "")]
+    [InlineData("b c", "d", ""","timeout":3600""")]
+    public void A_needed_standby_that_stands_still_rolls_the_upgrade_back(string quick, string stuck, string parameters)
+    {
+        ReachCopy(parameters);
         Finish(quick);
         Pass(60, copying: stuck);
         Assert.InRange(Pass(600), 11, 13);
@@ -140,7 +164,7 @@ public sealed class UpgradePauseTests
     }
 
     /// <summary>Lets time pass until the copy ends, and returns the seconds.</summary>
-    private int Pass(int seconds, string copying = "")
+    private int Pass(int seconds, string copying = "", int restartsAfter = int.MaxValue)
     {
         int passed = 0;
         for (; passed < seconds && IsCopying; passed++)
@@ -148,7 +172,7 @@ public sealed class UpgradePauseTests
             cluster.ClockMs += 1000;
             foreach (string name in copying.Split(' ', StringSplitOptions.RemoveEmptyEntries))
             {
-                MemberReport report = cluster.State.Members[new(name)].Report with { ActionProgress = $"{cluster.NowMs} bytes" };
+                MemberReport report = cluster.State.Members[new(name)].Report with { ActionProgress = $"{++copied % restartsAfter} MB" };
                 cluster.Accept(new TouchMember(new(name), report));
             }
             progress = OperationProgress.Observe(progress, new(cluster.State, cluster.NowMs));
