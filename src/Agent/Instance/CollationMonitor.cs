@@ -28,8 +28,7 @@ internal sealed class CollationMonitor(LocalInstance instance, CancellationToken
             scanner.Restart();
         }
         // While any member has a mismatch, an operator may refresh the recorded versions, which affects all members.
-        bool isSettled = scanner is { IsComplete: true, HasNewFailure: false }
-            && !state.Members.Keys.Any(name => CollationRules.HasMismatch(state, name));
+        bool isSettled = scanner.IsSettled && !state.Members.Keys.Any(name => CollationRules.HasMismatch(state, name));
         long pauseMs = job.Last is null ? SettleMs : isSettled ? LongIntervalMs : ShortIntervalMs;
         if (!isBusy && state.Leadership is Led)
             job.Start(pauseMs, cancellation => scanner.ScanAsync(instance.Settings, status.MajorVersion, cancellation), ending);

@@ -101,9 +101,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
         long decodedMs = 0;
         foreach (SlotDuty duty in duties)
         {
-            await using LocalServer server = duty.Step == SlotStep.Advance
-                ? LocalServer.ForVisit(settings, duty.Feed!.Database, null)
-                : LocalServer.Of(settings with { Database = duty.Feed!.Database }, null);
+            await using LocalServer server = ServerFor([duty], settings, null).Visiting(settings, duty.Feed!.Database);
             SlotChanges made = await (duty.Step == SlotStep.Mark
                 ? Slots.MarkAsync(settings, duty, cancellation)
                 : Slots.CarryOutAsync(server, server, [duty], cancellation));

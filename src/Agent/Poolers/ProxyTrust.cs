@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Inventory;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -18,16 +19,22 @@ public static class ProxyTrust
     private static readonly string[] Keys = ["pg_hba", "pg_hba_primary", "pg_hba_replica", "pg_hba_standby_leader"];
     private static readonly TimeSpan LookupLimit = TimeSpan.FromSeconds(2);
 
-    /// <summary>Checks the rules of the local server. Returns the cause and the next step, or null.</summary>
+    /// <summary>Checks the rules of the local server. Returns the cause and the next step, or null. A timeout is no pass.</summary>
     /// <param name="settings">The instance.</param>
     /// <param name="state">The cluster.</param>
     /// <param name="proxies">The addresses or names of the proxies.</param>
     /// <param name="cancellation">Gives up.</param>
-    public static async Task<string?> FindAsync(
-        PostgresSettings settings, ClusterState state, IReadOnlyList<string> proxies, CancellationToken cancellation) =>
-        proxies.Count > 0 && await ServerRules.ReadAsync(settings, cancellation) is { } rules
-            ? (await FindAllAsync(rules, state, proxies, cancellation)).FirstOrDefault()
+    public static async Task<RehearsalFailure?> FindAsync(
+        PostgresSettings settings, ClusterState state, IReadOnlyList<string> proxies, CancellationToken cancellation)
+    {
+        if (proxies.Count == 0) return null;
+        (HbaRules? rules, VisitFailure? failure) = await ServerRules.ReadAsync(settings, cancellation);
+        if (failure is { IsUnfinished: true })
+            return RehearsalFailure.NotChecked(ProblemCodes.ProxyTrusted, failure.Describe("the access of the proxies"));
+        return rules is not null && (await FindAllAsync(rules, state, proxies, cancellation)).FirstOrDefault() is { } rule
+            ? new(ProblemCodes.ProxyTrusted, rule)
             : null;
+    }
 
     /// <summary>
     /// Why a change of the dynamic configuration is refused, or null. A rule that is in force already does not count.

@@ -18,9 +18,7 @@ internal static class ProxyRehearsal
         CancellationToken cancellation)
     {
         string[] addresses = [.. (state.Proxies ?? []).Select(static proxy => proxy.Address)];
-        RehearsalFailure? trust = await ProxyTrust.FindAsync(settings, state, addresses, cancellation) is { } rule
-            ? new(ProblemCodes.ProxyTrusted, rule)
-            : null;
+        RehearsalFailure? trust = await ProxyTrust.FindAsync(settings, state, addresses, cancellation);
         if (state.IsNonVoter(node.Name)) return [trust];
 
         Task<PoolerCheck[]> logins = poolers.CheckAsync();

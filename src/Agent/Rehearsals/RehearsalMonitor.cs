@@ -198,7 +198,7 @@ internal sealed class RehearsalMonitor(
         digests = login.Facts is not null ? FailoverDigest.Of(settings, login.Facts) : [];
         if (login.Facts is { } facts)
             found.AddRange(ChecklistRehearsal.Run(settings, facts.ToInventory(await extensions.ContinueAsync(settings, facts, cancellation))));
-        found.AddRange(extensions.BrokenDatabase);
+        found.AddRange(extensions.Failures);
         return found;
     }
 

@@ -24,8 +24,9 @@ public static class InstallationChecks
         yield return installed.MissingExtensions(server) switch
         {
             null => NotChecked("extensions", $"the extension directory of {installed.BinDirectory} was not found"),
-            [] when server.UnreadDatabases > 0 =>
-                new("extensions", Warning, $"{server.UnreadDatabases} databases were not checked, because the agent could not query them"),
+            [] when server.UnreadDatabases > 0 => NotChecked("extensions",
+                $"{server.UnreadDatabases} databases were locked, refused the agent or were not read in time; run the command again, "
+                    + "and it continues with those databases"),
             [] => new("extensions", Ok, "all extensions in use are installed"),
             var missing => new("extensions", Failed,
                 $"install these extensions: {string.Join(", ", missing.Select(name => $"{name} (used in the database {server.Extensions[name]})"))}"),

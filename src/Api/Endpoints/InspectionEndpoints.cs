@@ -7,6 +7,7 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Endpoints;
@@ -60,7 +61,8 @@ internal static class InspectionEndpoints
     internal static Task<(ServerInventory?, Finding[])> CheckInTimeAsync(
         ILocalNode node, bool isReserve, TimeSpan limit, CancellationToken cancellation)
     {
-        Finding late = new("machine", Finding.Failed, $"the checks did not finish within {limit.TotalSeconds} s; a disk or PostgreSQL may hang");
+        Finding late = Finding.NotChecked(
+            "machine", $"the checks did not finish within {limit.TotalSeconds} s; a disk or PostgreSQL may hang", Finding.Failed);
         return InTimeAsync(() => CheckAsync(node, isReserve, cancellation), limit, (null, [late]), cancellation);
     }
 
@@ -83,8 +85,11 @@ internal static class InspectionEndpoints
         if (node.Postgres is not { } settings) return (null, [.. findings]);
         findings.AddRange(NodeChecklist.OfUnits(await ServerUnit.FindAsync(settings.DataDir, settings.EffectiveConfigDir, cancellation)));
         if (isReserve) return (null, [.. findings, Finding.NotChecked("postgres", "the reserve of a major upgrade stays stopped")]);
-        (ServerInventory? server, string? problem) = await ServerInventory.ReadAsync(settings, cancellation);
-        if (server is null) return (null, [.. findings, new("postgres", Finding.Failed, $"the agent cannot query PostgreSQL: {problem}")]);
+        (ServerInventory? server, VisitFailure? problem) = await ServerInventory.ReadAsync(settings, cancellation);
+        if (problem is { IsUnfinished: true })
+            return (null, [.. findings, Finding.NotChecked("postgres", $"{problem.Cause}; {problem.NextStep}", Finding.Failed)]);
+        if (server is null)
+            return (null, [.. findings, new("postgres", Finding.Failed, $"the agent cannot query PostgreSQL: {ErrorText.Of(problem!.Error!)}")]);
         string programs = Path.GetDirectoryName(settings.Binary("postgres")) ?? "";
         findings.AddRange(await Installation.ReadAsync(programs, cancellation) is { } installed
             ? InstallationChecks.Run(installed, server)

@@ -104,7 +104,7 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         string[] seen = context.Connection.RemoteIpAddress is { } peer && !IPAddress.IsLoopback(peer)
             ? [$"{(peer.IsIPv4MappedToIPv6 ? peer.MapToIPv4() : peer)}"]
             : [];
-        return await ProxyTrust.FindAsync(node.Postgres!, state, [request.Address, .. seen], context.RequestAborted);
+        return (await ProxyTrust.FindAsync(node.Postgres!, state, [request.Address, .. seen], context.RequestAborted))?.Message;
     }
 
     private async Task<string?> WhyNotAuthorizedAsync(ProxyHost? known)

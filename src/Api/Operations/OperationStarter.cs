@@ -22,7 +22,7 @@ internal static class OperationStarter
         SiteFacts? site = kind is PromotionParameters.Kind || (kind is RebuildParameters.Kind && api.View.State.Leader == api.View.Snapshot.Self)
             ? await SiteAsync(api, cancellation)
             : null;
-        UnloggedTablesResponse? unlogged = null;
+        Task<string?>? unlogged = null;
         for (int attempt = 1; ; attempt++)
         {
             ClusterState before = await api.ReadAsync(cancellation);
@@ -37,7 +37,7 @@ internal static class OperationStarter
             if (kind == DemotionParameters.Kind && plan is OperationPlan.Ready { With: PatchConfig demotion } ready)
                 plan = await DemotionCheck.RunAsync(api, before, ready, demotion, cancellation);
             if (plan is OperationPlan.Ready { DemotesPrimary: true } moving
-                && (unlogged ??= await UnloggedCheck.ReadAsync(api, cancellation))?.Warning() is { } emptied)
+                && await (unlogged ??= UnloggedCheck.WarnAsync(api, cancellation)) is { } emptied)
                 plan = moving with { Warnings = moving.Warnings.Add(emptied) };
             if (command is null || isCheck || plan is OperationPlan.Refused) return (plan, before, 0);
             (Outcome outcome, ClusterState after) = await api.ProposeAsync(context, command);

@@ -26,8 +26,6 @@ public sealed record TakenBackup(StoredBackup Backup, BackupFinding? Finding, st
 /// <param name="log">Receives the output of users' commands, which can contain credentials.</param>
 public sealed partial class BackupJob(PostgresSettings settings, BackupSettings backup, Action<string> progress, Action<string> log)
 {
-    private static readonly TimeSpan FileCheckLimit = TimeSpan.FromMinutes(5);
-
     private volatile string step = "";
 
     /// <summary>Kills the programs that a crashed agent has left running.</summary>
@@ -118,8 +116,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     private Task<RelationFiles> SearchMissingFilesAsync(CancellationToken cancellation)
     {
         Begin("searching for missing relation files");
-        return RelationFiles.CheckAsync(
-            database => LocalServer.ForVisit(settings, database, FileCheckLimit), settings.Database, cancellation);
+        return RelationFiles.CheckAsync(settings, cancellation);
     }
 
     /// <summary>A recovery to a time needs a later commit, which an idle cluster would lack.</summary>

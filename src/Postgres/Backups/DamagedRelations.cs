@@ -34,7 +34,7 @@ public static partial class DamagedRelations
                 : await server.ScalarAsync($"SELECT datname::text FROM pg_catalog.pg_database WHERE oid = {parts["database"]}", cancellation);
             if (string.IsNullOrEmpty(database)) return null;
             string space = parts["space"].Success ? parts["space"].Value : parts["database"].Success ? "1663" : "1664";
-            await using LocalServer owner = LocalServer.ForVisit(settings, database, QueryLimit);
+            await using LocalServer owner = LocalServer.ForPolling(settings, QueryLimit).Visiting(settings, database);
             return await owner.ScalarAsync($"""
                 SELECT pg_catalog.format('%s.%I in the database %I', relnamespace::regnamespace, relname, pg_catalog.current_database())
                 FROM pg_catalog.pg_class WHERE oid = pg_catalog.pg_filenode_relation({space}::oid, {parts["node"]}::oid)

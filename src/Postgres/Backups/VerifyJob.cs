@@ -58,9 +58,9 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
             return failure.Fault == RecoveryFault.Damage ? ended : ended with { Finding = null };
         }
         job.Begin("searching the copy for missing relation files");
-        RelationFiles files = await RelationFiles.CheckAsync(
-            database => LocalServer.InPrivate(copy.Note!.Sockets, settings with { Database = database }), settings.Database, cancellation);
+        RelationFiles files = await RelationFiles.CheckAsync(copy.Note!.Sockets, settings, cancellation);
         if (files.Damage is { } missing) return End(BackupVerdict.Incomplete, $"the restored copy lacks {missing}");
+        if (files.IsUnfinished) throw new IOException($"the copy was restored{files.Remark}");
         string result = $"restored {(plan.Backups is [var used] ? used.Label + " " : "")}and replayed to {run.Target} in {TimeText.Span(BootClock.NowMs - startedMs)}";
         if (copy.LastTransaction is { } last) result += $"; the last transaction is from {last}";
         BackupRun restored = End(BackupVerdict.Complete, result + files.Remark);

@@ -13,7 +13,11 @@ namespace Patroni.Raft.Postgres.Configuration;
 /// takes everything, or could not be asked.
 /// </param>
 /// <param name="LeftOut">What is left out of <paramref name="Corrected"/>: file, line and reason.</param>
-internal sealed record UserFileVerdict(string Text, string? Corrected, ImmutableArray<string> LeftOut);
+internal sealed record UserFileVerdict(string Text, string? Corrected, ImmutableArray<string> LeftOut)
+{
+    /// <summary>Whether the server did not run to its end, so that the file was not checked.</summary>
+    public bool IsUnfinished { get; init; }
+}
 
 /// <summary>
 /// Has the installed server read the files that people write: postgresql.base.conf or custom_conf, and postgresql.auto.conf. With one line that it refuses
@@ -51,7 +55,8 @@ internal static partial class UserFileTrial
         string key = $"{binary}\n{File.GetLastWriteTimeUtc(binary).Ticks}\n{path}\n{libraries}\n{text}";
         if (Verdicts.TryGetValue(key, out UserFileVerdict? known)) return known;
         string whole = LeaveOut(missing, lines, out ImmutableArray<string> leftOut);
-        if (await JudgeAsync(binary, majorVersion, lines, leftOut, cancellation) is not { } refused) return new(text, null, []);
+        (ImmutableArray<string>? judged, bool isUnfinished) = await JudgeAsync(binary, majorVersion, lines, leftOut, cancellation);
+        if (judged is not { } refused) return new(text, null, []) { IsUnfinished = isUnfinished };
         UserFileVerdict verdict = new(text, refused.IsEmpty && !isChanged ? null : Join(lines) + (isReplaced ? whole : ""), refused);
         if (Verdicts.Count >= Remembered) Verdicts.Clear();
         return Verdicts[key] = verdict;
@@ -106,7 +111,7 @@ internal static partial class UserFileTrial
     /// Leaves out what the server refuses, and returns all that is left out with its reason. Null when the server could not be asked, or says nothing that
     /// leads to a line: then the files stay as they are, and a start tells what it thinks of them.
     /// </summary>
-    private static async Task<ImmutableArray<string>?> JudgeAsync(
+    private static async Task<(ImmutableArray<string>? Refused, bool IsUnfinished)> JudgeAsync(
         string binary, int majorVersion, List<Line> lines, ImmutableArray<string> leftOut, CancellationToken cancellation)
     {
         ImmutableArray<string>.Builder refused = leftOut.ToBuilder();
@@ -114,8 +119,8 @@ internal static partial class UserFileTrial
         for (int round = 0; round < Rounds; round++)
         {
             ToolResult result = await ParameterTrial.ReadFileAsync(binary, Join(lines), cancellation);
-            if (result.IsSuccess) return refused.ToImmutable();
-            if (result.Exit is null) break;
+            if (result.IsSuccess) return (refused.ToImmutable(), false);
+            if (result.Exit is null) return (null, true);
             int before = refused.Count;
             IReadOnlyCollection<string> names =
                 ServerComplaints.NameUnknown(result.Output) ? await ParameterTrial.NamesAsync(binary, cancellation) : [];
@@ -131,7 +136,7 @@ internal static partial class UserFileTrial
             }
             if (refused.Count == before) break;
         }
-        return null;
+        return (null, false);
 
         void Refuse(Line line, string reason)
         {

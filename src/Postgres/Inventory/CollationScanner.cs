@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Npgsql;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Members;
@@ -8,14 +7,10 @@ namespace Patroni.Raft.Postgres.Inventory;
 
 /// <summary>
 /// Reads the versions of the collations in use. One query covers the default collations of all databases. Other
-/// collations need a login to each database, so a round visits a bounded number of databases. Not thread-safe.
+/// collations need a login to each database, so a round continues a tour of the databases. Not thread-safe.
 /// </summary>
 public sealed class CollationScanner
 {
-    /// <summary>The most databases that one round visits for the first time.</summary>
-    internal const int FirstVisits = 50;
-    private const int RepeatedVisits = 5;
-
     /// <summary>Every report carries the libraries, and a few ICU locales show another ICU as well as all of them.</summary>
     private const int MostLibraries = 8;
 
@@ -38,38 +33,38 @@ public sealed class CollationScanner
 
     // CREATE, ALTER and DROP DATABASE wait 5 s for other sessions to end, so a visit must be shorter.
     private static readonly TimeSpan StatementLimit = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan VisitPause = TimeSpan.FromMilliseconds(50), AnswerLimit = TimeSpan.FromSeconds(10);
-    private Dictionary<string, Visit> visits = [];
-    private long round, firstRound = 1;
+    private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(10);
+    private readonly DatabaseTour<List<string[]>> tour = new(DatabaseVisitor.Rows(UsedSql));
 
-    private sealed record Visit(long Round, CollationVersion[] Used, int Failures = 0);
-
-    /// <summary>Whether every database has had its turn since the last <see cref="Restart"/>.</summary>
-    public bool IsComplete { get; private set; }
-
-    /// <summary>Whether a visit has failed once. Only a second visit tells a lasting obstacle from a passing one.</summary>
-    public bool HasNewFailure => visits.Values.Any(visit => visit.Failures == 1 && visit.Round == round);
+    /// <summary>Whether every database has had its turn, and no failure waits for its confirmation.</summary>
+    public bool IsSettled => tour is { IsComplete: true, HasNewFailure: false };
 
     /// <summary>Visits all databases again. The result of each database stays until its next visit.</summary>
-    public void Restart() => (firstRound, IsComplete) = (round + 1, false);
+    public void Restart() => tour.Restart();
 
     /// <summary>Runs one round. Returns null if the server cannot be queried.</summary>
     public async Task<CollationFacts?> ScanAsync(PostgresSettings settings, int majorVersion, CancellationToken cancellation)
     {
-        if (await QueryAsync(settings, DatabasesSql(majorVersion), cancellation) is not { } databases) return null;
-        if ((majorVersion >= 15 ? [] : await QueryAsync(settings, LibcSql, cancellation)) is not { } libc) return null;
-        round++;
-        visits = databases.Select(static row => row[0]).Distinct().ToDictionary(static name => name, name => visits.GetValueOrDefault(name) ?? new(0, []));
-        foreach (string name in Choose(databases.Where(static row => row[3] == "true").Select(static row => row[0])))
+        var visitor = DatabaseVisitor.Of(settings, StatementLimit);
+        List<string[]> databases, libc;
+        try
         {
-            await Task.Delay(VisitPause, cancellation);
-            List<string[]>? used = await QueryAsync(settings with { Database = name }, UsedSql, cancellation);
-            visits[name] = used is null
-                ? visits[name] with { Round = round, Failures = visits[name].Failures + 1 }
-                : new(round, [.. used.Select(row => new CollationVersion(name, row[0], row[1], row[2]) { Library = LibraryOf(row[3], row[4]) })]);
+            databases = await visitor.QueryAsync(DefaultsSql(majorVersion), cancellation);
+            libc = majorVersion >= 15 ? [] : await visitor.QueryAsync(LibcSql, cancellation);
+            // A refresh or a new index changes the result without a restart.
+            await tour.ContinueAsync(visitor, static stop => stop.Value is [_, ..] || stop.Failures > 0, static _ => true, cancellation);
         }
-        CollationVersion[] all = [.. databases.SelectMany(row => visits[row[0]].Used
-            .Prepend(new(row[0], "default", row[1], row[2]) { Library = LibraryOf(row[4], row[5]) }))];
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        {
+            // The rehearsal of the server reports a server that refuses the agent. A later round tries again.
+            return null;
+        }
+        ILookup<string, CollationVersion> used = tour.Stops
+            .SelectMany(static stop => (stop.Value ?? []).Select(row =>
+                new CollationVersion(stop.Database, row[0], row[1], row[2]) { Library = LibraryOf(row[3], row[4]) }))
+            .ToLookup(static one => one.Database);
+        CollationVersion[] all = [.. databases.SelectMany(row => used[row[0]]
+            .Prepend(new(row[0], "default", row[1], row[2]) { Library = LibraryOf(row[3], row[4]) }))];
         string? libcVersion = libc switch
         {
             [] => null,
@@ -79,7 +74,7 @@ public sealed class CollationScanner
         return new([.. all.Where(static one => one.Recorded.Length > 0 && one.Recorded != one.Actual)], libcVersion)
         {
             Libraries = LibrariesOf(all, libcVersion),
-            UnreadDatabases = [.. visits.Where(static visit => visit.Value.Failures > 1).Select(static visit => visit.Key)],
+            Gap = tour.DescribeGap("collations", static _ => true),
         };
     }
 
@@ -98,23 +93,9 @@ public sealed class CollationScanner
         return libcVersion is null ? libraries : libraries.SetItem(CollationFacts.Libc, libcVersion);
     }
 
-    /// <summary>A refresh or a new index changes the result without a restart, so the oldest visits are repeated.</summary>
-    private string[] Choose(IEnumerable<string> databases)
-    {
-        string[] byAge = [.. databases.OrderBy(name => visits[name].Round)];
-        string[] unvisited = [.. byAge.Where(name => visits[name].Round < firstRound)];
-        IsComplete = unvisited.Length <= FirstVisits;
-        return [.. unvisited.Take(FirstVisits).Union(byAge.Take(1)).Union(byAge.Where(name => visits[name].Used.Length > 0).Take(RepeatedVisits))
-            .Union(byAge.Where(name => visits[name].Failures > 0).Take(RepeatedVisits))];
-    }
-
-    // A session in a template delays CREATE DATABASE. A login would wait for a locked catalog, or for a copy of its database.
-    private static string DatabasesSql(int majorVersion) => $"""
+    private static string DefaultsSql(int majorVersion) => $"""
         SELECT {CatalogNames.Bytes("datname::text")},
           {(majorVersion >= 15 ? "datcollversion, pg_database_collation_actual_version(oid)" : "'', ''")},
-          (NOT datistemplate AND oid NOT IN (
-            SELECT coalesce(objid, database) FROM pg_locks WHERE (relation < 16384 AND mode = 'AccessExclusiveLock')
-              OR (locktype = 'object' AND classid = 'pg_database'::regclass AND mode IN ('ShareLock', 'AccessExclusiveLock'))))::text,
           {majorVersion switch { < 15 => "'', ''", < 17 => "datlocprovider::text, daticulocale", _ => "datlocprovider::text, datlocale" }}
         FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname
         """;
@@ -124,21 +105,4 @@ public sealed class CollationScanner
         await HostProgram.RunAsync("getconf", ["GNU_LIBC_VERSION"], AnswerLimit, cancellation) is { IsSuccess: true } result
             ? result.Output.Trim().Split(' ')[^1]
             : null;
-
-    private static async Task<List<string[]>?> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation)
-    {
-        try
-        {
-            await using LocalServer server = LocalServer.ForVisit(settings, settings.Database, StatementLimit);
-            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            limit.CancelAfter(AnswerLimit);
-            return await InventoryReader.RowsAsync(connection, sql, limit.Token);
-        }
-        catch (Exception error) when (InstanceCommands.IsExpected(error))
-        {
-            // The database was dropped, the server stops, or pg_hba.conf keeps the agent out. A later round tries again.
-            return null;
-        }
-    }
 }

@@ -8,7 +8,7 @@ namespace Patroni.Raft.Postgres.Inventory;
 /// <param name="Major">The major version.</param>
 /// <param name="Settings">All parameters, by name.</param>
 /// <param name="Items">Everything else. The rules of pg_hba.conf are in their order.</param>
-/// <param name="UnreadDatabases">The databases that could not be queried.</param>
+/// <param name="UnreadDatabases">The databases that were not checked.</param>
 public sealed record InstanceInventory(
     int Major, IReadOnlyDictionary<string, ServerSetting> Settings, IReadOnlyList<InventoryItem> Items, IReadOnlyList<string> UnreadDatabases)
 {

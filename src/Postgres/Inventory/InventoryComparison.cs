@@ -34,7 +34,7 @@ public static class InventoryComparison
         [
             .. OfSettings(before, after, Spellings),
             .. OfItems(before.Without(IsUnread), after.Without(IsUnread), Spellings),
-            .. unread.Select(static name => $"the database {name} was not compared, because it could not be queried"),
+            .. unread.Select(static name => $"the database {name} was not compared, because it was locked, refused the login or was not read in time"),
         ];
     }
 

@@ -1,9 +1,7 @@
-using System.Diagnostics;
-using System.Net.Sockets;
 using System.Text;
 using Npgsql;
-using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Inventory;
@@ -38,74 +36,54 @@ public static class InventoryReader
     /// <summary>Reads the agent's server, or returns the cause of the failure. No further database is opened after the limit.</summary>
     public static Task<(InstanceInventory? Inventory, string? Problem)> ReadAsync(
         PostgresSettings settings, TimeSpan databasesLimit, CancellationToken cancellation) =>
-        ReadAsync(database => LocalServer.ForVisit(settings, database, StatementLimit), settings.Database, databasesLimit, cancellation);
+        ReadAsync(DatabaseVisitor.Of(settings, StatementLimit), databasesLimit, cancellation);
 
     /// <summary>The same for a server that has no agent yet.</summary>
     public static Task<(InstanceInventory? Inventory, string? Problem)> ReadAsync(
-        ClientTarget target, TimeSpan databasesLimit, CancellationToken cancellation) =>
-        ReadAsync(database => LocalServer.At(target.Address, target.User, database, StatementLimit), target.Database, databasesLimit, cancellation);
-
-    internal static async Task<List<string[]>> RowsAsync(NpgsqlConnection connection, string sql, CancellationToken cancellation)
-    {
-        await using NpgsqlCommand command = new(sql, connection);
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
-        List<string[]> rows = [];
-        // The server does not check the encoding of its configuration files.
-        string Text(int column) => reader.IsDBNull(column) ? "" : Encoding.UTF8.GetString(reader.GetFieldValue<byte[]>(column));
-        while (await reader.ReadAsync(cancellation)) rows.Add([.. Enumerable.Range(0, reader.FieldCount).Select(Text)]);
-        return rows;
-    }
+        ClientTarget target, TimeSpan databasesLimit, CancellationToken cancellation) => ReadAsync(
+        new DatabaseVisitor(LocalServer.At(target.Address, target.User, target.Database, null), StatementLimit, new VisitBudget()),
+        databasesLimit, cancellation);
 
     /// <summary>A file of the server, in any encoding. A missing file is empty.</summary>
     internal static async Task<string> FileAsync(NpgsqlConnection connection, string pathSql, CancellationToken cancellation)
     {
-        List<string[]> rows = await RowsAsync(connection, $"SELECT encode(pg_read_binary_file({pathSql}, 0, 1048576, true), 'hex')", cancellation);
+        List<string[]> rows = await TextRows.ReadAsync(connection, $"SELECT encode(pg_read_binary_file({pathSql}, 0, 1048576, true), 'hex')", cancellation);
         return Encoding.UTF8.GetString(Convert.FromHexString(rows[0][0]));
     }
 
     private static async Task<(InstanceInventory?, string?)> ReadAsync(
-        Func<string, LocalServer> serverOf, string firstDatabase, TimeSpan databasesLimit, CancellationToken cancellation)
+        DatabaseVisitor visitor, TimeSpan databasesLimit, CancellationToken cancellation)
     {
         try
         {
-            await using LocalServer server = serverOf(firstDatabase);
-            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            Dictionary<string, ServerSetting> settings = await ServerSetting.ReadAllAsync(connection, cancellation);
-            List<InventoryItem> items = [.. await ItemsAsync(connection, ServerSql, "", cancellation), .. Files(settings)];
-            items.AddRange((await FileAsync(connection, "current_setting('ident_file')", cancellation)).Split('\n', StringSplitOptions.TrimEntries)
-                .Where(static line => line is [not '#', ..]).Select(static line => new InventoryItem(InventoryItem.Mapping, line, "")));
-            List<string> unread = [];
-            long started = Stopwatch.GetTimestamp();
-            foreach (string[] row in await RowsAsync(connection, "SELECT datname::text FROM pg_database WHERE datallowconn ORDER BY 1", cancellation))
+            InstanceInventory server = await visitor.RunAsync(ReadServerAsync, cancellation);
+            if (databasesLimit == TimeSpan.Zero) return (server, null);
+            List<Visit<List<string[]>>> visits = await visitor.VisitAsync(DatabaseVisitor.Rows(DatabaseSql),
+                static all => all.Where(static one => one.IsOpen), spentMs => spentMs < databasesLimit.TotalMilliseconds, cancellation)
+                .ToListAsync(cancellation);
+            return (server with
             {
-                if (Stopwatch.GetElapsedTime(started) < databasesLimit && await ReadDatabaseAsync(serverOf, row[0], cancellation) is { } found)
-                    items.AddRange(found);
-                else unread.Add(row[0]);
-            }
-            return (new(connection.PostgreSqlVersion.Major, settings, items, unread), null);
+                Items = [.. server.Items, .. visits.SelectMany(static visit => ItemsOf(visit.Value ?? [], visit.Database))],
+                UnreadDatabases = [.. visits.Where(static visit => visit.Failure is not null).Select(static visit => visit.Database)],
+            }, null);
         }
-        catch (Exception error) when (IsServerFailure(error))
+        catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
         {
             return (null, ErrorText.Of(error));
         }
     }
 
-    private static async Task<InventoryItem[]?> ReadDatabaseAsync(Func<string, LocalServer> serverOf, string database, CancellationToken cancellation)
+    private static async Task<InstanceInventory> ReadServerAsync(LocalServer _, NpgsqlConnection connection, CancellationToken cancellation)
     {
-        try
-        {
-            await using LocalServer server = serverOf(database);
-            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            return await ItemsAsync(connection, DatabaseSql, database, cancellation);
-        }
-        catch (Exception error) when (IsServerFailure(error))
-        {
-            return null;
-        }
+        Dictionary<string, ServerSetting> settings = await ServerSetting.ReadAllAsync(connection, cancellation);
+        List<InventoryItem> items = [.. ItemsOf(await TextRows.ReadAsync(connection, ServerSql, cancellation), ""), .. Files(settings)];
+        items.AddRange((await FileAsync(connection, "current_setting('ident_file')", cancellation)).Split('\n', StringSplitOptions.TrimEntries)
+            .Where(static line => line is [not '#', ..]).Select(static line => new InventoryItem(InventoryItem.Mapping, line, "")));
+        return new(connection.PostgreSqlVersion.Major, settings, items, []);
     }
 
-    private static async Task<InventoryItem[]> ItemsAsync(NpgsqlConnection connection, string sql, string database, CancellationToken cancellation) =>
-        [.. (await RowsAsync(connection, sql, cancellation)).Select(row => new InventoryItem(row[0], row[1], row[2], database))];
+    private static IEnumerable<InventoryItem> ItemsOf(List<string[]> rows, string database) =>
+        rows.Select(row => new InventoryItem(row[0], row[1], row[2], database));
 
     /// <summary>One item for each file that exists.</summary>
     private static IEnumerable<InventoryItem> Files(Dictionary<string, ServerSetting> settings) =>
@@ -113,6 +91,4 @@ public static class InventoryReader
         let path = settings.GetValueOrDefault(name)?.Value.Replace("FILE:", "", StringComparison.Ordinal) ?? ""
         where path.Length > 0 && Path.Exists(Path.Combine(settings["data_directory"].Value, path))
         select new InventoryItem(InventoryItem.File, name, "");
-
-    private static bool IsServerFailure(Exception error) => error is NpgsqlException or SocketException or IOException or TimeoutException;
 }

@@ -1,4 +1,5 @@
 using Npgsql;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Inventory;
@@ -12,6 +13,7 @@ namespace Patroni.Raft.Postgres.Inventory;
 internal sealed record RelationFiles(IReadOnlyList<string> Missing, IReadOnlyList<string> NotChecked)
 {
     private const int MostNames = 5;
+    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(5);
 
     /// <summary>
     /// The databases with their directories. A connection limit of -2 marks a database whose DROP DATABASE has begun.
@@ -49,49 +51,53 @@ internal sealed record RelationFiles(IReadOnlyList<string> Missing, IReadOnlyLis
     /// <summary>The end of a run's description if a database was not checked. Otherwise empty.</summary>
     public string Remark => NotChecked.Count == 0 ? "" : $"; not checked for missing files: {Brief(NotChecked)}";
 
-    /// <summary>Searches all valid databases that allow connections.</summary>
-    /// <param name="serverOf">The server, for the name of a database.</param>
-    /// <param name="first">The database in which the others are looked up.</param>
-    /// <param name="cancellation">Ends the search.</param>
+    /// <summary>Whether a lock or a time limit has kept a database from being searched.</summary>
+    public bool IsUnfinished { get; private init; }
+
+    /// <summary>Searches all valid databases of the local instance that allow connections.</summary>
     /// <exception cref="NpgsqlException">The databases cannot be listed.</exception>
-    public static async Task<RelationFiles> CheckAsync(Func<string, LocalServer> serverOf, string first, CancellationToken cancellation)
+    public static Task<RelationFiles> CheckAsync(PostgresSettings settings, CancellationToken cancellation) =>
+        CheckAsync(DatabaseVisitor.Of(settings, Limit), cancellation);
+
+    /// <summary>The same for a restored copy, which runs with a private socket directory.</summary>
+    public static Task<RelationFiles> CheckAsync(string sockets, PostgresSettings settings, CancellationToken cancellation) =>
+        CheckAsync(new DatabaseVisitor(LocalServer.InPrivate(sockets, settings), Limit, new VisitBudget()), cancellation);
+
+    private static async Task<RelationFiles> CheckAsync(DatabaseVisitor visitor, CancellationToken cancellation)
     {
-        RelationFiles found = await SearchAsync(serverOf, first, cancellation);
+        RelationFiles found = await SearchAsync(visitor, cancellation);
         if (found.Missing.Count == 0) return found;
         // On a primary, a relation can be dropped or rewritten during a search.
-        RelationFiles again = await SearchAsync(serverOf, first, cancellation);
+        RelationFiles again = await SearchAsync(visitor, cancellation);
         return again with { Missing = [.. again.Missing.Intersect(found.Missing)] };
     }
 
-    private static async Task<RelationFiles> SearchAsync(Func<string, LocalServer> serverOf, string first, CancellationToken cancellation)
+    private static async Task<RelationFiles> SearchAsync(DatabaseVisitor visitor, CancellationToken cancellation)
     {
-        List<string> missing = [], notChecked = [];
-        foreach (string[] row in await QueryAsync(first, Directories))
+        List<string> missing = [];
+        List<(string Subject, VisitFailure Failure)> failures = [];
+        try
         {
-            (string database, string absent) = (row[0], row[1]);
-            try
+            string[][] absent = [.. (await visitor.QueryAsync(Directories, cancellation)).Where(static row => row[1].Length > 0)];
+            missing.AddRange(absent.Select(static row => $"{row[1]} (the database {row[0]})"));
+            await foreach ((string database, List<string[]>? rows, VisitFailure? failure) in visitor.VisitAsync(DatabaseVisitor.Rows(Relations),
+                all => all.Where(one => one.IsOpen && absent.All(row => row[0] != one.Name)), static _ => true, cancellation))
             {
-                if (absent.Length > 0) missing.Add($"{absent} (the database {database})");
-                else missing.AddRange((await QueryAsync(database, Relations)).Select(static relation => relation[0]));
-            }
-            // A missing library has the same code, but only the storage manager opens the files of the catalogs.
-            catch (PostgresException error) when (error is { SqlState: PostgresErrorCodes.UndefinedFile, File: "md.c" })
-            {
-                missing.Add($"a catalog of the database {database} ({error.MessageText})");
-            }
-            catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
-            {
-                notChecked.Add($"the database {database} ({ErrorText.Of(error)})");
+                if (failure is null) missing.AddRange(rows!.Select(static relation => relation[0]));
+                // A missing library has the same code, but only the storage manager opens the files of the catalogs.
+                else if (failure.Error is PostgresException { SqlState: PostgresErrorCodes.UndefinedFile, File: "md.c" } error)
+                    missing.Add($"a catalog of the database {database} ({error.MessageText})");
+                else failures.Add(($"the database {database}", failure));
             }
         }
-        return new([.. missing.Distinct()], notChecked);
-
-        async Task<List<string[]>> QueryAsync(string database, string sql)
+        catch (Exception error) when (VisitFailure.Of(error) is { IsUnfinished: true } failure && !cancellation.IsCancellationRequested)
         {
-            await using LocalServer server = serverOf(database);
-            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            return await InventoryReader.RowsAsync(connection, sql, cancellation);
+            failures.Add(("the remaining databases", failure));
         }
+        return new([.. missing.Distinct()], [.. failures.Select(static one => $"{one.Subject}, because {one.Failure.Cause}")])
+        {
+            IsUnfinished = failures.Exists(static one => one.Failure.IsUnfinished),
+        };
     }
 
     private static string Brief(IReadOnlyList<string> items) =>

@@ -23,22 +23,23 @@ public static class ServerRules
         """;
 
     /// <summary>
-    /// The rules without their options, and with <c>reject</c> for every method but <c>trust</c>. Null without an
-    /// answer.
+    /// The rules without their options, and with <c>reject</c> for every method but <c>trust</c>. Without an
+    /// answer, the result has only the failure.
     /// </summary>
-    public static async Task<HbaRules?> ReadAsync(PostgresSettings settings, CancellationToken cancellation)
+    public static async Task<(HbaRules? Rules, VisitFailure? Failure)> ReadAsync(
+        PostgresSettings settings, CancellationToken cancellation)
     {
         try
         {
             using QueryTimeout timeout = new(Limit, cancellation);
-            await using LocalServer server = LocalServer.ForPolling(settings, Limit);
+            await using LocalServer server = LocalServer.ForCheck(settings, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
-            List<string[]> rows = await InventoryReader.RowsAsync(connection, Sql, timeout.Token);
-            return HbaRules.Parse(rows.Select(static row => row[0]));
+            List<string[]> rows = await TextRows.ReadAsync(connection, Sql, timeout.Token);
+            return (HbaRules.Parse(rows.Select(static row => row[0])), null);
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
-            return null;
+            return (null, VisitFailure.Of(error));
         }
     }
 }

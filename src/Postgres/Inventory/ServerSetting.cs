@@ -1,5 +1,6 @@
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Inventory;
 
@@ -22,7 +23,7 @@ public sealed record ServerSetting(string Value, string Type, string Unit, bool 
     /// <summary>Reads all parameters. Needs a superuser.</summary>
     internal static async Task<Dictionary<string, ServerSetting>> ReadAllAsync(NpgsqlConnection connection, CancellationToken cancellation)
     {
-        List<string[]> rows = await InventoryReader.RowsAsync(connection, SettingsSql, cancellation);
+        List<string[]> rows = await TextRows.ReadAsync(connection, SettingsSql, cancellation);
         Dictionary<string, string> written = await ReadWrittenAsync(connection, cancellation);
         Dictionary<string, ServerSetting> settings = new(StringComparer.OrdinalIgnoreCase);
         foreach (string[] row in rows)
@@ -49,7 +50,7 @@ public sealed record ServerSetting(string Value, string Type, string Unit, bool 
     {
         const string FilesSql = "SELECT lower(name), setting FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno";
         Dictionary<string, string> written = new(StringComparer.OrdinalIgnoreCase);
-        foreach (string[] row in await InventoryReader.RowsAsync(connection, FilesSql, cancellation)) written[row[0]] = row[1];
+        foreach (string[] row in await TextRows.ReadAsync(connection, FilesSql, cancellation)) written[row[0]] = row[1];
         string options = await InventoryReader.FileAsync(connection, "'postmaster.opts'", cancellation);
         foreach ((string name, string value) in ParameterOverrides.OnCommandLine(options)) written[name] = value;
         return written;

@@ -39,7 +39,7 @@ public static class Subscriptions
         try
         {
             using QueryTimeout timeout = new(Limit, cancellation);
-            await using LocalServer server = LocalServer.ForPolling(settings, Limit);
+            await using LocalServer server = LocalServer.ForCheck(settings, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             return await ReadAsync(connection, onlyEnabled: false, timeout.Token);
         }
@@ -55,7 +55,7 @@ public static class Subscriptions
     {
         try
         {
-            await using LocalServer server = LocalServer.Of(settings with { Database = subscription.Database }, Limit);
+            await using LocalServer server = LocalServer.Of(settings, Limit).Visiting(settings, subscription.Database);
             await server.ScalarAsync(subscription.Correction, cancellation, Limit);
             return null;
         }
@@ -68,7 +68,7 @@ public static class Subscriptions
     internal static async Task<List<Subscription>> ReadAsync(
         NpgsqlConnection connection, bool onlyEnabled, CancellationToken cancellation) =>
     [
-        .. from row in await InventoryReader.RowsAsync(connection, NotWaitingSql, cancellation)
+        .. from row in await TextRows.ReadAsync(connection, NotWaitingSql, cancellation)
            where !onlyEnabled || row[3] == "true"
            select new Subscription(row[0], row[1], row[2]),
     ];

@@ -1,4 +1,3 @@
-using Npgsql;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 
@@ -14,9 +13,6 @@ public sealed record UnloggedSurvey(IReadOnlyList<string> Tables, IReadOnlyList<
     /// <summary>For all databases together. The CLI waits 5 s for the answer.</summary>
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(3);
 
-    private static readonly string DatabasesSql =
-        $"SELECT oid::text, {CatalogNames.Bytes("datname::text")} FROM pg_database ORDER BY 2";
-
     private static readonly string TablesSql = $"""
         SELECT {CatalogNames.Bytes("format('%I.%I.%I', current_database(), n.nspname, c.relname)")}
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -31,29 +27,28 @@ public sealed record UnloggedSurvey(IReadOnlyList<string> Tables, IReadOnlyList<
         if (oids.Length == 0) return new([], []);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(Limit);
-        if (await TryReadAsync(settings, DatabasesSql, limit.Token) is not { } databases)
-            return new([], [.. oids.Select(static oid => $"OID {oid}")]);
-        List<string> tables = [], unread = [];
-        foreach (string database in databases.Where(row => oids.Contains(row[0])).Select(static row => row[1]))
-        {
-            if (await TryReadAsync(settings with { Database = database }, TablesSql, limit.Token) is { } rows)
-                tables.AddRange(rows.Select(static row => row[0]));
-            else unread.Add(database);
-        }
-        return new(tables, unread);
-    }
-
-    private static async Task<List<string[]>?> TryReadAsync(PostgresSettings settings, string sql, CancellationToken limit)
-    {
+        List<string> tables = [], unread = [.. oids.Select(static oid => $"OID {oid}")];
         try
         {
-            await using LocalServer server = LocalServer.ForVisit(settings, settings.Database, Limit);
-            await using NpgsqlConnection connection = await server.OpenAsync(limit);
-            return await InventoryReader.RowsAsync(connection, sql, limit);
+            await foreach (Visit<List<string[]>> visit in DatabaseVisitor.Of(settings, Limit)
+                .VisitAsync(DatabaseVisitor.Rows(TablesSql), Choose, static _ => true, limit.Token))
+            {
+                if (visit.Failure is not null) continue;
+                tables.AddRange(visit.Value!.Select(static row => row[0]));
+                unread.Remove(visit.Database);
+            }
         }
-        catch (Exception error) when (error is OperationCanceledException || InstanceCommands.IsExpected(error))
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
-            return null;
+            // The remaining databases stay unread.
+        }
+        return new(tables, unread);
+
+        IEnumerable<ListedDatabase> Choose(List<ListedDatabase> all)
+        {
+            ListedDatabase[] chosen = [.. all.Where(one => oids.Contains(one.Oid))];
+            unread = [.. chosen.Select(static one => one.Name)];
+            return chosen;
         }
     }
 }

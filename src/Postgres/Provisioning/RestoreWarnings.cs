@@ -19,10 +19,10 @@ internal static class RestoreWarnings
             warnings.Add($"In the restored data, {unusable} cannot be used. "
                 + "If a DROP command had begun at the target, choose an earlier target");
         }
-        RelationFiles files = await RelationFiles.CheckAsync(
-            database => LocalServer.InPrivate(sockets, settings with { Database = database }), settings.Database, cancellation);
+        RelationFiles files = await RelationFiles.CheckAsync(sockets, settings, cancellation);
         if (files.Damage is { } missing)
             warnings.Add($"The restored data lacks {missing}. If the backup lacks these files, start from an older backup");
+        if (files.IsUnfinished) warnings.Add($"The data is restored{files.Remark}");
         return warnings;
     }
 

@@ -43,11 +43,11 @@ internal sealed record BrokenLibrary(PostgresException Error, string? Reset, boo
         LocalServer server, NpgsqlConnection connection, CancellationToken cancellation)
     {
         if (server.LibraryError is not { } error) return null;
-        List<string[]> rows = await InventoryReader.RowsAsync(connection, SettingSql, cancellation);
+        List<string[]> rows = await TextRows.ReadAsync(connection, SettingSql, cancellation);
         if (rows is [[var reset, var forRole, var forDatabase]])
             return new(error, reset, forRole == "true", forDatabase == "true");
         // Without any library, the first login has failed for another reason, which has passed.
-        return await InventoryReader.RowsAsync(connection, FileSql, cancellation) is []
+        return await TextRows.ReadAsync(connection, FileSql, cancellation) is []
             ? null
             : new(error, null, IsForRole: false, IsForDatabase: false);
     }

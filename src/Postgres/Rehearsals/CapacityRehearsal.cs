@@ -29,7 +29,7 @@ internal static class CapacityRehearsal
 
     /// <summary>Returns the problem if no connection is free, or null.</summary>
     public static async Task<RehearsalFailure?> OfConnectionsAsync(NpgsqlConnection connection, CancellationToken cancellation) =>
-        await InventoryReader.RowsAsync(connection, FreeConnectionsSql, cancellation) is [["0" or ['-', ..]]] ? NoConnections : null;
+        await TextRows.ReadAsync(connection, FreeConnectionsSql, cancellation) is [["0" or ['-', ..]]] ? NoConnections : null;
 
     /// <summary>Returns the problem if a database has IDs older than <paramref name="oldAge"/>, or null.</summary>
     public static async Task<RehearsalFailure?> OfWraparoundAsync(
@@ -42,8 +42,8 @@ internal static class CapacityRehearsal
               greatest({oldAge}, current_setting('autovacuum_freeze_max_age')::int * 1.25))
             ORDER BY greatest(age(datfrozenxid), mxid_age(datminmxid)) DESC, datname LIMIT 1
             """;
-        if (await InventoryReader.RowsAsync(connection, oldestSql, cancellation) is not [[var database]]) return null;
-        string advice = await InventoryReader.RowsAsync(connection, HolderSql(oldAge / 10), cancellation) switch
+        if (await TextRows.ReadAsync(connection, oldestSql, cancellation) is not [[var database]]) return null;
+        string advice = await TextRows.ReadAsync(connection, HolderSql(oldAge / 10), cancellation) switch
         {
             [["slot", var name]] => $"the replication slot {name} holds back VACUUM, so start its consumer or drop it",
             [["prepared", var name]] => $"the prepared transaction {name} holds back VACUUM, so commit it or roll it back",

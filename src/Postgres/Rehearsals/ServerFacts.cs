@@ -31,10 +31,10 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
           'huge_page_size', 'archive_mode', 'default_transaction_read_only', 'synchronous_commit')
         """;
 
-    // A session in a template would delay CREATE DATABASE.
+    // 'database' only tells whether a tour of the other databases is necessary.
     private const string ListsSql = """
         SELECT 'locale', unnest(ARRAY[datcollate::text, datctype::text]) FROM pg_database
-        UNION SELECT 'database', datname::text FROM pg_database WHERE datallowconn AND NOT datistemplate AND datname <> current_database()
+        UNION SELECT 'database', '' FROM pg_database WHERE datallowconn AND NOT datistemplate AND datname <> current_database()
         UNION SELECT 'damaged', datname::text FROM pg_database WHERE pg_stat_get_db_checksum_failures(oid) > 0
         UNION SELECT 'damaged', 'the shared catalogs' WHERE pg_stat_get_db_checksum_failures(0) > 0
         UNION SELECT 'extension', extname::text FROM pg_extension
@@ -62,8 +62,8 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
     {
         static string Value(string[] row) => row[1] is "bool" or "enum" && ParameterValue.ParseBool(row[2]) is { } flag ? (flag ? "on" : "off") : row[2];
 
-        List<string[]> parameters = await InventoryReader.RowsAsync(connection, NextStartSql, cancellation);
-        List<string[]> names = await InventoryReader.RowsAsync(connection,
+        List<string[]> parameters = await TextRows.ReadAsync(connection, NextStartSql, cancellation);
+        List<string[]> names = await TextRows.ReadAsync(connection,
             $"SELECT kind, {CatalogNames.Bytes("name")} FROM ({ListsSql}) list (kind, name) ORDER BY 1, 2", cancellation);
         ILookup<string, string> lists = names.ToLookup(static row => row[0], static row => row[1]);
         return new(connection.PostgreSqlVersion.Major, lists.Contains("recovery"),
@@ -78,7 +78,7 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
     {
         try
         {
-            List<string[]> rows = await InventoryReader.RowsAsync(connection, """
+            List<string[]> rows = await TextRows.ReadAsync(connection, """
                 SELECT concat_ws(' ', type, database, user_name, address, netmask, auth_method)
                 FROM pg_hba_file_rules WHERE type <> 'local'
                 """, cancellation);

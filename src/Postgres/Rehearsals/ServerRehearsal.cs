@@ -49,7 +49,7 @@ public sealed class ServerRehearsal(PostgresSettings settings, bool isPrimary, b
         try
         {
             using QueryTimeout timeout = new(Limit, cancellation);
-            await using LocalServer server = LocalServer.ForPolling(settings, Limit);
+            await using LocalServer server = LocalServer.ForCheck(settings, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             isLoggedIn = true;
             if (await BrokenLibrary.FindAsync(server, connection, timeout.Token) is { } library) Report(library);

@@ -1,6 +1,5 @@
-using System.Diagnostics;
+using System.Collections.Concurrent;
 using System.Globalization;
-using System.Net.Sockets;
 using Npgsql;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Status;
@@ -12,7 +11,7 @@ namespace Patroni.Raft.Postgres.Setup;
 /// <param name="Settings">The values of a fixed list of parameters.</param>
 /// <param name="Extensions">Each extension in use, with one database that has it.</param>
 /// <param name="Locales">The operating system locales of the databases and of the lc_* parameters.</param>
-/// <param name="UnreadDatabases">The number of databases whose extensions could not be read.</param>
+/// <param name="UnreadDatabases">The number of databases whose extensions were not checked.</param>
 /// <param name="WeakRules">Line numbers of pg_hba.conf that admit other hosts with trust or with a clear text password.</param>
 /// <param name="Md5Roles">The number of roles whose password is stored as an MD5 hash.</param>
 /// <param name="DamagedDatabases">The databases in which this server has counted checksum failures.</param>
@@ -28,6 +27,9 @@ public sealed record ServerInventory(
     IReadOnlyList<string>? DamagedDatabases = null,
     IReadOnlyList<string>? InvalidRules = null)
 {
+    /// <summary>How long the extensions of a database count as checked when a later command has no time for it.</summary>
+    private const long ValidMs = 600_000;
+
     private const string SettingsSql = """
         SELECT name, setting FROM pg_catalog.pg_settings WHERE name IN ('server_version_num', 'shared_preload_libraries',
           'session_preload_libraries', 'local_preload_libraries', 'archive_library', 'dynamic_library_path', 'data_checksums',
@@ -35,77 +37,58 @@ public sealed record ServerInventory(
         """;
 
     private const string LocalesSql = """
-        SELECT datcollate::text, '' FROM pg_catalog.pg_database UNION SELECT datctype::text, '' FROM pg_catalog.pg_database
-        UNION SELECT reset_val, '' FROM pg_catalog.pg_settings WHERE name LIKE 'lc\_%' AND source = 'configuration file' AND reset_val <> ''
+        SELECT datcollate::text FROM pg_catalog.pg_database UNION SELECT datctype::text FROM pg_catalog.pg_database
+        UNION SELECT reset_val FROM pg_catalog.pg_settings WHERE name LIKE 'lc\_%' AND source = 'configuration file' AND reset_val <> ''
         """;
 
     private const string WeakRulesSql = """
-        SELECT line_number::text, '' FROM pg_catalog.pg_hba_file_rules
+        SELECT line_number::text FROM pg_catalog.pg_hba_file_rules
         WHERE type <> 'local' AND (auth_method = 'trust' OR auth_method = 'password' AND type <> 'hostssl')
           AND address NOT IN ('127.0.0.1', '::1', 'localhost')
         """;
 
     private static readonly TimeSpan StatementLimit = TimeSpan.FromSeconds(5), DatabasesLimit = TimeSpan.FromSeconds(10);
 
+    /// <summary>One tour for each data directory. A repeated command continues where the time of the last one ended.</summary>
+    private static readonly ConcurrentDictionary<string, DatabaseTour<List<string[]>>> Tours = [];
+
     /// <summary>Queries the local server as the superuser. Returns the cause if the server cannot be queried.</summary>
-    public static async Task<(ServerInventory? Inventory, string? Problem)> ReadAsync(PostgresSettings settings, CancellationToken cancellation)
+    public static Task<(ServerInventory? Inventory, VisitFailure? Problem)> ReadAsync(
+        PostgresSettings settings, CancellationToken cancellation) => ReadAsync(settings, DatabasesLimit, cancellation);
+
+    internal static async Task<(ServerInventory? Inventory, VisitFailure? Problem)> ReadAsync(
+        PostgresSettings settings, TimeSpan databasesLimit, CancellationToken cancellation)
     {
+        var visitor = DatabaseVisitor.Of(settings, StatementLimit);
+        DatabaseTour<List<string[]>> tour =
+            Tours.GetOrAdd(settings.DataDir, static _ => new(DatabaseVisitor.Rows("SELECT extname::text FROM pg_extension")));
         try
         {
-            Dictionary<string, string>[] results = await QueryAsync(settings, cancellation, SettingsSql, LocalesSql, WeakRulesSql,
-                "SELECT datname::text, '' FROM pg_catalog.pg_database WHERE datallowconn",
-                "SELECT rolname::text, '' FROM pg_catalog.pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%'",
-                "SELECT coalesce(datname::text, 'the shared catalogs'), '' FROM pg_catalog.pg_stat_database WHERE checksum_failures > 0",
-                $"SELECT line_number::text, '' FROM pg_catalog.pg_hba_file_rules h WHERE {StatusSession.IsUnreadable}");
-            (Dictionary<string, string> extensions, int unread) = await ReadExtensionsAsync(settings, results[3].Keys, cancellation);
-            int version = int.Parse(results[0]["server_version_num"], CultureInfo.InvariantCulture);
-            return (new(version, results[0], extensions, [.. results[1].Keys], unread, [.. results[2].Keys], results[4].Count,
-                [.. results[5].Keys], [.. results[6].Keys]), null);
+            ServerInventory server = await visitor.RunAsync(ReadServerAsync, cancellation);
+            await tour.CatchUpAsync(visitor, databasesLimit, cancellation);
+            TourStop<List<string[]>>[] all = [.. tour.Stops],
+                read = [.. all.Where(static stop => stop is { Value: not null, Failure: null } && BootClock.NowMs - stop.TriedMs < ValidMs)];
+            Dictionary<string, string> extensions = [];
+            foreach (TourStop<List<string[]>> stop in read)
+                foreach (string[] row in stop.Value!) extensions.TryAdd(row[0], stop.Database);
+            return (server with { Extensions = extensions, UnreadDatabases = all.Length - read.Length }, null);
         }
-        catch (Exception error) when (IsServerFailure(error))
+        catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
         {
-            return (null, ErrorText.Of(error));
+            return (null, VisitFailure.Of(error));
         }
     }
 
-    private static async Task<(Dictionary<string, string> Extensions, int Unread)> ReadExtensionsAsync(
-        PostgresSettings settings, IReadOnlyCollection<string> databases, CancellationToken cancellation)
+    private static async Task<ServerInventory> ReadServerAsync(LocalServer _, NpgsqlConnection connection, CancellationToken cancellation)
     {
-        Dictionary<string, string> extensions = [];
-        int unread = databases.Count;
-        long started = Stopwatch.GetTimestamp();
-        foreach (string database in databases.TakeWhile(_ => Stopwatch.GetElapsedTime(started) < DatabasesLimit))
-        {
-            try
-            {
-                Dictionary<string, string>[] found =
-                    await QueryAsync(settings with { Database = database }, cancellation, "SELECT extname::text, '' FROM pg_catalog.pg_extension");
-                foreach (string name in found[0].Keys) extensions.TryAdd(name, database);
-                unread--;
-            }
-            catch (Exception error) when (IsServerFailure(error))
-            {
-                // pg_hba.conf may keep the agent out of this database. The count tells the operator.
-            }
-        }
-        return (extensions, unread);
-    }
+        async Task<string[]> ListAsync(string sql) => [.. (await TextRows.ReadAsync(connection, sql, cancellation)).Select(static row => row[0])];
 
-    private static async Task<Dictionary<string, string>[]> QueryAsync(
-        PostgresSettings settings, CancellationToken cancellation, params string[] queries)
-    {
-        await using LocalServer server = LocalServer.Of(settings, StatementLimit);
-        await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-        List<Dictionary<string, string>> results = [];
-        foreach (string sql in queries)
-        {
-            await using NpgsqlCommand command = new(sql, connection);
-            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
-            results.Add([]);
-            while (await reader.ReadAsync(cancellation)) results[^1][reader.GetString(0)] = reader.GetString(1);
-        }
-        return [.. results];
+        Dictionary<string, string> settings =
+            (await TextRows.ReadAsync(connection, SettingsSql, cancellation)).ToDictionary(static row => row[0], static row => row[1]);
+        return new(int.Parse(settings["server_version_num"], CultureInfo.InvariantCulture), settings, new Dictionary<string, string>(),
+            await ListAsync(LocalesSql), 0, await ListAsync(WeakRulesSql),
+            (await ListAsync("SELECT rolname::text FROM pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%'")).Length,
+            await ListAsync("SELECT coalesce(datname::text, 'the shared catalogs') FROM pg_stat_database WHERE checksum_failures > 0"),
+            await ListAsync($"SELECT line_number::text FROM pg_hba_file_rules h WHERE {StatusSession.IsUnreadable}"));
     }
-
-    private static bool IsServerFailure(Exception error) => error is NpgsqlException or SocketException or IOException or TimeoutException;
 }

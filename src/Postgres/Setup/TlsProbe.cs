@@ -97,7 +97,7 @@ public static class TlsProbe
 
     private static async Task<string?> AskAsync(PostgresSettings settings, string sql, CancellationToken cancellation)
     {
-        await using LocalServer server = LocalServer.Of(settings, Limit);
+        await using LocalServer server = LocalServer.ForCheck(settings, Limit);
         try
         {
             return await server.ScalarAsync(sql, cancellation) is { Length: > 0 } problem ? problem : null;
@@ -108,5 +108,7 @@ public static class TlsProbe
         }
     }
 
-    private static string Unknown(Exception error) => $"the agent cannot query PostgreSQL: {ErrorText.Of(error)}";
+    private static string Unknown(Exception error) => VisitFailure.Of(error) is { IsUnfinished: true } failure
+        ? failure.Describe("the encryption")
+        : $"the agent cannot query PostgreSQL: {ErrorText.Of(error)}";
 }

@@ -21,6 +21,7 @@ public sealed class LocalServer : IAsyncDisposable
     private readonly Lock gate = new();
     private readonly Credentials user;
     private readonly Dictionary<string, NpgsqlDataSource> sources = [];
+    private VisitBudget.Place? place;
 
     private LocalServer(Func<PostgresAddress> address, Credentials user, string database, Func<string?> ofSession) =>
         (this.address, this.user, this.database, this.ofSession) = (address, user, database, ofSession);
@@ -33,8 +34,8 @@ public sealed class LocalServer : IAsyncDisposable
 
     private bool SkipsBrokenLibraries { get; init; }
 
-    /// <summary>The data directory, if the logins are visits that <see cref="AbandonedLogins"/> bounds; otherwise null.</summary>
-    private string? Visited { get; init; }
+    /// <summary>Null if the sessions are no visits of a check.</summary>
+    private VisitBudget? Budget { get; init; }
 
     /// <summary>
     /// The local instance as superuser, by socket or TCP as configured. A broken preloaded library does not lock the
@@ -56,11 +57,20 @@ public sealed class LocalServer : IAsyncDisposable
             () => SessionOptions.OfSuperuser(settings.DataDir, statementTimeout) + " -c pgaudit.log=none")
         { SkipsBrokenLibraries = true };
 
-    /// <summary>The same for a check in any database, which may be locked for a long time.</summary>
-    public static LocalServer ForVisit(PostgresSettings settings, string database, TimeSpan? statementTimeout) =>
-        new(() => RunningAddress(settings, settings.Superuser), settings.Superuser, database,
-            ForPolling(settings, statementTimeout).ofSession)
-        { SkipsBrokenLibraries = true, Visited = settings.DataDir };
+    /// <summary>The same for a check in the agent's database, within the budget of the checks.</summary>
+    public static LocalServer ForCheck(PostgresSettings settings, TimeSpan? statementTimeout) =>
+        ForPolling(settings, statementTimeout).Visiting(settings, settings.Database);
+
+    /// <summary>This login to a database of the local instance, within the budget of the checks.</summary>
+    public LocalServer Visiting(PostgresSettings settings, string other) => Visiting(VisitBudget.Of(settings.DataDir), other, "");
+
+    /// <summary>This login within a budget, for one connection at a time. Disposing the result returns the connection.</summary>
+    /// <param name="budget">The budget of the server.</param>
+    /// <param name="other">The database; null for the same.</param>
+    /// <param name="options">Further session options, which override the others.</param>
+    internal LocalServer Visiting(VisitBudget budget, string? other, string options) =>
+        new(address, user, other ?? database, () => $"{ofSession()} {options}")
+        { SkipsBrokenLibraries = SkipsBrokenLibraries, Budget = budget };
 
     /// <summary>The same for a login that others will have, too.</summary>
     /// <param name="settings">Instance.</param>
@@ -119,7 +129,7 @@ public sealed class LocalServer : IAsyncDisposable
             ApplicationName = "Patroni.Raft",
             // One connection of ours, opened and dropped when we say so: a pool would keep broken ones and hide reconnects.
             Pooling = false,
-            Timeout = Visited is null ? QueryTimeout.LoginSeconds : 0,
+            Timeout = Budget is null ? QueryTimeout.LoginSeconds : 0,
             CommandTimeout = 0,
             // A cancelled command drops the connection at once instead of waiting for the server's answer to a cancel request.
             CancellationTimeout = -1,
@@ -142,7 +152,7 @@ public sealed class LocalServer : IAsyncDisposable
     /// <summary>Opens a connection; the caller disposes it.</summary>
     public ValueTask<NpgsqlConnection> OpenAsync(CancellationToken cancellation) =>
         new(LoginAsync(
-            (text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, Visited is null ? cancellation : default),
+            (text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, Budget is null ? cancellation : default),
             cancellation));
 
     /// <summary>Opens a connection, and then starts the limit of its queries.</summary>
@@ -183,6 +193,7 @@ public sealed class LocalServer : IAsyncDisposable
 
     private async Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation) where T : IAsyncDisposable
     {
+        if (Budget is not null) place ??= await Budget.EnterAsync(database, cancellation);
         string? session = ofSession();
         LibraryError = null;
         try
@@ -200,7 +211,6 @@ public sealed class LocalServer : IAsyncDisposable
     private async Task<T> LoginAsync<T>(string? session, LibpqLogin.Attempt<T> attempt, CancellationToken cancellation)
         where T : IAsyncDisposable
     {
-        if (Visited is not null) AbandonedLogins.ThrowIfWaiting(Visited, database);
         PostgresAddress server = address();
         Task<T> login = PasswordChoice.LoginAsync(server, user,
             password => HostLookup.LoginAsync(Describe(server, user with { Password = password }, session), user.Options, attempt, cancellation));
@@ -210,11 +220,11 @@ public sealed class LocalServer : IAsyncDisposable
             // Npgsql has one limit for the connection and the login, but a lost host should not cost the time of a slow login.
             if (!login.IsCompleted && await Task.WhenAny(login, IsSilentAsync(server, cancellation)) is Task<bool> silent && await silent)
                 throw new NpgsqlException("The host does not answer", new TimeoutException());
-            return await login.WaitAsync(Visited is null ? Timeout.InfiniteTimeSpan : QueryTimeout.Login, cancellation);
+            return await login.WaitAsync(Budget is null ? Timeout.InfiniteTimeSpan : QueryTimeout.Login, cancellation);
         }
         catch
         {
-            if (Visited is not null) AbandonedLogins.Add(Visited, database, login);
+            place?.Abandoned = login;
             _ = login.ContinueWith(static late => late.Result.DisposeAsync().AsTask(),
                 CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion, TaskScheduler.Default);
             throw;
@@ -312,6 +322,7 @@ public sealed class LocalServer : IAsyncDisposable
     /// <summary>Connections that were made stay, and who makes another gets it: settings change while PostgreSQL is looked at with the former ones.</summary>
     public async ValueTask DisposeAsync()
     {
+        Interlocked.Exchange(ref place, null)?.Leave();
         NpgsqlDataSource[] used;
         lock (gate)
         {

@@ -36,16 +36,22 @@ public static class PoolerRoles
             await Users.EnsureAsync(connection, new() { Username = role, Password = password }, "LOGIN", cancellation);
             await Users.ExecuteAsync(connection, $"GRANT {Group} TO {Users.Identifier(role)}", cancellation);
 
-            foreach (string database in inAllDatabases ? await ListDatabasesAsync(connection, cancellation) : [settings.Database])
+            if (!inAllDatabases)
+                return await CreateFunctionAsync(connection, settings, cancellation) is { } refusal ? In(settings.Database, refusal) : null;
+            await foreach ((string database, string? refusal, VisitFailure? failure) in DatabaseVisitor.Of(settings, Limit, makesChanges: true)
+                .VisitAllAsync(async (_, other, stop) =>
+                {
+                    await Users.ExecuteAsync(other, Users.Silence, stop);
+                    return await CreateFunctionAsync(other, settings, stop);
+                }, cancellation))
             {
-                PostgresSettings target = settings with { Database = database };
-                if (await RunAsync(target, other => CreateFunctionAsync(other, target, cancellation), cancellation) is not { } error)
-                    continue;
-                string failure = $"in the database {database}: {error}";
-                if (skipped is null || database == settings.Database || cancellation.IsCancellationRequested) return failure;
-                skipped.Add(failure);
+                if ((failure?.Cause ?? refusal) is not { } error) continue;
+                if (skipped is null || database == settings.Database) return In(database, error);
+                skipped.Add(In(database, error));
             }
             return null;
+
+            static string In(string database, string error) => $"in the database {database}: {error}";
         }, cancellation);
 
     /// <summary>Drops the role of a proxy. Returns the error, or null.</summary>
@@ -85,15 +91,6 @@ public static class PoolerRoles
         "rolcanlogin AND NOT rolsuper AND NOT rolreplication AND rolname !~ '^patroni_raft_' "
         + $"AND rolname <> {Users.Literal(settings.RewindCredentials.Username)} AND coalesce(rolvaliduntil > now(), true)";
 
-    private static async Task<List<string>> ListDatabasesAsync(NpgsqlConnection connection, CancellationToken cancellation)
-    {
-        await using NpgsqlCommand list = new($"SELECT datname::text FROM pg_database WHERE {AcceptsConnections}", connection);
-        await using NpgsqlDataReader reader = await list.ExecuteReaderAsync(cancellation);
-        List<string> names = [];
-        while (await reader.ReadAsync(cancellation)) names.Add(reader.GetString(0));
-        return names;
-    }
-
     private static async Task<string?> CreateFunctionAsync(
         NpgsqlConnection connection, PostgresSettings settings, CancellationToken cancellation)
     {
@@ -118,7 +115,7 @@ public static class PoolerRoles
             "REVOKE ALL ON FUNCTION patroni_raft.pooler_login(text) FROM PUBLIC",
             $"GRANT EXECUTE ON FUNCTION patroni_raft.pooler_login(text) TO {Group}",
             $"GRANT USAGE ON SCHEMA patroni_raft TO {Group}",
-            $"GRANT CONNECT ON DATABASE {Users.Identifier(settings.Database)} TO {Group}",
+            $"GRANT CONNECT ON DATABASE {Users.Identifier(connection.Database)} TO {Group}",
             "COMMIT",
         ];
         foreach (string statement in statements) await Users.ExecuteAsync(connection, statement, cancellation);

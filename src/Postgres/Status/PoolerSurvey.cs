@@ -18,7 +18,7 @@ public sealed record PoolerSurvey(int Major, int Connections, int Roles, IReadOn
     {
         try
         {
-            await using LocalServer server = LocalServer.ForPolling(settings, Limit);
+            await using LocalServer server = LocalServer.ForCheck(settings, Limit);
             using QueryTimeout timeout = new(Limit, cancellation);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             await using NpgsqlCommand login = new($"""

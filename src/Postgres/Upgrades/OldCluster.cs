@@ -1,6 +1,4 @@
 using System.Runtime.CompilerServices;
-using Npgsql;
-using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Upgrades;
@@ -106,31 +104,35 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     }
 
     /// <summary>Runs a query in every database that accepts connections.</summary>
+    /// <exception cref="IOException">A database was not checked.</exception>
     public static async IAsyncEnumerable<(string Database, List<string[]> Rows)> QueryEachAsync(
         PostgresSettings settings, string sql, [EnumeratorCancellation] CancellationToken cancellation)
     {
-        foreach (string[] database in await QueryAsync(settings, "SELECT datname::text FROM pg_database WHERE datallowconn ORDER BY 1", cancellation))
-            yield return (database[0], await QueryAsync(settings with { Database = database[0] }, sql, cancellation));
+        List<Visit<List<string[]>>> visits = await RequireAsync(settings, DatabaseVisitor.Of(settings, QueryLimit)
+            .VisitAllAsync(DatabaseVisitor.Rows(sql), cancellation).ToListAsync(cancellation).AsTask(), cancellation);
+        foreach ((string database, List<string[]>? rows, VisitFailure? failure) in visits)
+            yield return failure is null ? (database, rows!) : throw NotChecked(database, failure);
     }
 
     public static Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation) =>
         QueryAsync(settings, sql, makesChanges: false, cancellation);
 
     /// <summary>Runs a query. Only one that <paramref name="makesChanges"/> is visible to pgaudit.</summary>
-    public static async Task<List<string[]>> QueryAsync(
-        PostgresSettings settings, string sql, bool makesChanges, CancellationToken cancellation)
+    public static Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, bool makesChanges, CancellationToken cancellation) =>
+        RequireAsync(settings, DatabaseVisitor.Of(settings, QueryLimit, makesChanges).QueryAsync(sql, cancellation), cancellation);
+
+    private static async Task<T> RequireAsync<T>(PostgresSettings settings, Task<T> work, CancellationToken cancellation)
     {
         try
         {
-            await using LocalServer server = makesChanges
-                ? LocalServer.Of(settings, QueryLimit)
-                : LocalServer.ForVisit(settings, settings.Database, QueryLimit);
-            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            return await InventoryReader.RowsAsync(connection, sql, cancellation);
+            return await work;
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
         {
-            throw new IOException($"cannot query the database \"{settings.Database}\" as {settings.Superuser.Username}: {ErrorText.Of(error)}", error);
+            throw NotChecked(settings.Database, VisitFailure.Of(error));
         }
     }
+
+    private static IOException NotChecked(string database, VisitFailure failure) =>
+        new($"{failure.Describe($"the database {database}")}. Then repeat the command", failure.Error);
 }

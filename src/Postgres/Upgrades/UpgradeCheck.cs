@@ -81,7 +81,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         if (programs.Length > 0) throw new IOException($"{string.Join(", ", programs)} not found. Install the server and the client of PostgreSQL {to}");
         ControlData control = await PgUpgrade.ReadControlAsync(Old, cancellation);
         OldCluster cluster = await OldCluster.ReadAsync(Old, cancellation);
-        InstanceInventory inventory = await UpgradeInventory.ReadAsync(Old, cancellation);
+        InstanceInventory inventory = await UpgradeInventory.ReadCompleteAsync(Old, cancellation);
         if (!cluster.InstallUserLogsIn)
             problems.Add($"pg_upgrade must log in as {cluster.InstallUser}, who created the cluster. Give that role the LOGIN attribute for the upgrade");
         if (!cluster.IsStandby) problems.AddRange(UpgradeInventory.Obstacles(inventory));
@@ -238,8 +238,10 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         {
             UserFileVerdict? before = await UserFileTrial.RunAsync(Old, from, file, isReplaced: false, cancellation);
             IEnumerable<string> known = (before?.LeftOut ?? []).Select(static line => line.Split(": ")[0]);
-            foreach (string line in ((await UserFileTrial.RunAsync(next, to, file, isReplaced: false, cancellation))?.LeftOut ?? [])
-                .ExceptBy(known, static line => line.Split(": ")[0]))
+            UserFileVerdict? after = await UserFileTrial.RunAsync(next, to, file, isReplaced: false, cancellation);
+            if (after is { IsUnfinished: true })
+                problems.Add($"{file} was not checked, because PostgreSQL {to} did not read it in time. Check the load, and repeat the command");
+            foreach (string line in (after?.LeftOut ?? []).ExceptBy(known, static line => line.Split(": ")[0]))
             {
                 if (line.Split(": ") is [var place, var name, ..] && RemovedParameters.IsGone(name, to))
                     Note($"PostgreSQL {to} does not have {name} ({place}), so the agent "

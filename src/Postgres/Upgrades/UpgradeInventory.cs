@@ -30,7 +30,7 @@ public static class UpgradeInventory
 
     internal static string FileOf(PostgresSettings settings) => Path.Combine(settings.StateDirectory, "before-upgrade.json");
 
-    internal static async Task<InstanceInventory> ReadAsync(PostgresSettings settings, CancellationToken cancellation)
+    private static async Task<InstanceInventory> ReadAsync(PostgresSettings settings, CancellationToken cancellation)
     {
         (InstanceInventory? inventory, string? problem) = await InventoryReader.ReadAsync(settings, TimeSpan.MaxValue, cancellation);
         return inventory ?? throw new IOException($"cannot read the settings and objects of the server: {problem}");
@@ -41,8 +41,17 @@ public static class UpgradeInventory
         .Where(item => item.Kind == InventoryItem.Subscription && inventory.Major < KeepsLogicalMajor)
         .Select(item => $"the {item} would skip rows, because pg_upgrade keeps its state only from PostgreSQL {KeepsLogicalMajor} on. "
             + "Disable the subscription, note its position, set its slot_name to NONE and drop it. After the upgrade, create it again on the same slot. "
-            + "See 'Subscriptions' in docs/upgrades.md")
-        .Concat(inventory.UnreadDatabases.Select(static name => $"the database {name} cannot be queried. Check the PostgreSQL log and try again"));
+            + "See 'Subscriptions' in docs/upgrades.md");
+
+    /// <summary>Reads the inventory before an upgrade. A database that was not checked may have an obstacle, on any member.</summary>
+    /// <exception cref="IOException">The inventory is incomplete.</exception>
+    internal static async Task<InstanceInventory> ReadCompleteAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        InstanceInventory inventory = await ReadAsync(settings, cancellation);
+        return inventory.UnreadDatabases is not [var first, ..] ? inventory
+            : throw new IOException($"the database {first} was not checked, because it was locked, refused the login or did not "
+                + "answer in time. Check pg_locks and the PostgreSQL log, and repeat the command");
+    }
 
     /// <summary>What happens to an item, or null if it is simply kept.</summary>
     internal static string? Describe(InventoryItem item, int from, bool isStandby, ClusterState state)

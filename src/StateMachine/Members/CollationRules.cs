@@ -29,8 +29,8 @@ public sealed record CollationFacts(ImmutableArray<CollationVersion> Mismatches,
     /// </summary>
     public ImmutableSortedDictionary<string, string> Libraries { get; init; } = NoLibraries;
 
-    /// <summary>The databases that the agent could not query at two visits in a row.</summary>
-    public ImmutableArray<string> UnreadDatabases { get; init; } = [];
+    /// <summary>Which databases were not checked and why, with the next step. Null if the check is complete.</summary>
+    public string? Gap { get; init; }
 }
 
 /// <summary>
@@ -84,14 +84,8 @@ public static class CollationRules
     }
 
     /// <summary>Why the check is incomplete. Empty if it is complete.</summary>
-    internal static MemberProblem[] NotChecked(CollationFacts? facts)
-    {
-        if (facts is not { UnreadDatabases: [var first, ..] unread }) return [];
-        string others = unread.Length > 1 ? $" and {unread.Length - 1} more" : "";
-        return [new(ProblemCodes.Collation, $"the agent cannot read the collations of the database {first}{others}; "
-            + "unless that database is locked or reported as broken, make sure that pg_hba admits the superuser from this "
-            + "host to every database")];
-    }
+    internal static MemberProblem[] NotChecked(CollationFacts? facts) =>
+        facts?.Gap is { } gap ? [new(ProblemCodes.Collation, gap)] : [];
 
     /// <summary>The value of <see cref="MemberReport.LibcVersion"/>.</summary>
     internal static string? LibcVersion(ClusterState state, NodeName self, CollationFacts? facts) =>

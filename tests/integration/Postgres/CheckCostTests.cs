@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using Npgsql;
-using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.Postgres.Upgrades;
@@ -11,51 +9,10 @@ namespace Patroni.Raft.IntegrationTests.Postgres;
 /// <summary>The agent's checks take nothing from a database that its applications would miss.</summary>
 public sealed class CheckCostTests
 {
-    private const string WaitingLogins = "SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'object'";
-
-    [Fact]
-    public async Task Logins_to_locked_databases_do_not_pile_up()
-    {
-        await using TestInstance primary = await TestInstance.PrimaryAsync("visited",
-            static settings => settings with { Parameters = settings.Parameters.SetItem("autovacuum", "off") });
-        string[] databases = ["app1", "app2"];
-        foreach (string database in databases) await primary.SqlAsync($"CREATE DATABASE {database}");
-        // A rename holds the lock for which logins also wait during CREATE DATABASE ... TEMPLATE, and is easier to keep open.
-        await using NpgsqlConnection holder = await primary.ConnectAsync();
-        await using NpgsqlCommand take = new(
-            "BEGIN" + string.Concat(databases.Select(static name => $"; ALTER DATABASE {name} RENAME TO new_{name}")), holder);
-        await take.ExecuteNonQueryAsync();
-
-        Assert.NotNull(await new CollationScanner().ScanAsync(primary.Settings, (await primary.ControlAsync()).MajorVersion, default));
-        Assert.Equal(0L, await primary.SqlAsync(WaitingLogins));
-        for (int waiting = 1; waiting <= databases.Length; waiting++)
-        {
-            using var patience = new CancellationTokenSource();
-            Task abandoned = VisitAsync(primary, databases[waiting - 1], patience.Token);
-            await Wait.UntilAsync("the login to wait", async () => (long)(await primary.SqlAsync(WaitingLogins))! == waiting);
-            await patience.CancelAsync();
-            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => abandoned);
-            await Assert.ThrowsAsync<NpgsqlException>(() => VisitAsync(primary, databases[0], default));
-        }
-        await VisitAsync(primary, "postgres", default);
-        Assert.Equal((long)databases.Length, await primary.SqlAsync(WaitingLogins));
-
-        await holder.CloseAsync();
-        await Wait.UntilAsync("a visit to succeed", async () => await Record.ExceptionAsync(() => VisitAsync(primary, databases[0], default)) is null);
-        await Wait.UntilAsync("the late sessions to end",
-            async () => await primary.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE datname LIKE 'app%'") is 0L);
-    }
-
     [Fact]
     public async Task A_login_without_a_time_limit_waits_for_the_lookup_of_its_host() =>
         Assert.True(await HostLookup.LoginAsync("Host=localhost;Timeout=0;SSL Mode=Disable", new Dictionary<string, string>(),
             static (_, _) => Task.FromResult(true), default));
-
-    private static async Task VisitAsync(TestInstance instance, string database, CancellationToken cancellation)
-    {
-        await using LocalServer server = LocalServer.ForVisit(instance.Settings, database, null);
-        await server.ScalarAsync("SELECT 1", cancellation);
-    }
 
     /// <summary>PostgreSQL 15 leaks the regular expressions at each reading of the view.</summary>
     [Fact]

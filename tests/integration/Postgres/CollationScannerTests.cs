@@ -1,5 +1,6 @@
 using Npgsql;
 using Patroni.Raft.Postgres.Inventory;
+using Patroni.Raft.Postgres.Status;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -19,7 +20,7 @@ public sealed class CollationScannerTests
         // Catalog rows without files stand for many databases that refuse the login.
         await primary.SqlAsync("CREATE DATABASE zoo TEMPLATE template0 ENCODING 'UTF8'");
         await primary.SqlAsync($"""
-            INSERT INTO pg_database SELECT copy.* FROM pg_database d, generate_series(1, {CollationScanner.FirstVisits}) n,
+            INSERT INTO pg_database SELECT copy.* FROM pg_database d, generate_series(1, {DatabaseTour<string>.FirstVisits}) n,
               jsonb_populate_record(d, jsonb_build_object('oid', 900000 + n, 'datname', 'broken' || n)) copy WHERE d.datname = 'zoo'
             """);
         await using (NpgsqlConnection zoo = await primary.ConnectAsync("zoo"))
@@ -31,9 +32,9 @@ public sealed class CollationScannerTests
                 """, zoo);
             await create.ExecuteNonQueryAsync();
             Assert.Empty(await ScanAsync());
-            Assert.False(scanner.IsComplete);
+            Assert.False(scanner.IsSettled);
             await Wait.UntilAsync("the mismatch", async () => await ScanAsync() is ["used"]);
-            Assert.True(scanner.IsComplete);
+            await Wait.UntilAsync("a complete tour", async () => await ScanAsync() is ["used"] && scanner.IsSettled);
             Assert.Contains("ICU for locale de", (await Wait.ForAsync("a round", () => scanner.ScanAsync(primary.Settings, major, default))).Libraries.Keys);
 
             await using NpgsqlCommand take = new("BEGIN; LOCK pg_class", zoo);

@@ -143,6 +143,6 @@ public sealed class ServerRehearsalTests
     {
         var survey = new ExtensionSurvey();
         await survey.ContinueAsync(instance.Settings, await FactsAsync(instance), default);
-        return survey.BrokenDatabase;
+        return survey.Failures;
     }
 }

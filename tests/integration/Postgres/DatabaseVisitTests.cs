@@ -1,0 +1,158 @@
+using Npgsql;
+using Patroni.Raft.Postgres.Inventory;
+using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.Postgres.Rehearsals;
+using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.Postgres.Upgrades;
+using Patroni.Raft.StateMachine.Members;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Postgres;
+
+/// <summary>All checks visit the databases within one budget, and call a database without a result not checked.</summary>
+public sealed class DatabaseVisitTests
+{
+    private const string WaitingLogins = "SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'object'";
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(Wait.Seconds);
+
+    [Fact]
+    public async Task No_check_logs_in_to_a_template_that_is_being_copied_and_none_passes()
+    {
+        await using TestInstance primary = await StartAsync("app", "spare");
+        await (await RunAsync(primary, "CREATE UNLOGGED TABLE cache ()", "app")).DisposeAsync();
+        // The copy locks its template, and then waits until it is certain that the name is free.
+        await using NpgsqlConnection name = await RunAsync(primary, "BEGIN; ALTER DATABASE spare RENAME TO copy");
+        Task<NpgsqlConnection> copy = RunAsync(primary, "CREATE DATABASE copy TEMPLATE app");
+        await Wait.UntilAsync("the copy to wait",
+            async () => await primary.SqlAsync("SELECT count(*) FROM pg_locks WHERE NOT granted AND locktype = 'transactionid'") is 1L);
+
+        var settings = primary.Settings;
+        var doctor = ServerInventory.ReadAsync(settings, default);
+        Task<UnloggedSurvey> unlogged = UnloggedSurvey.ReadAsync(settings, default);
+        Task<RelationFiles> files = RelationFiles.CheckAsync(settings, default);
+        Task<IOException> upgrade = Assert.ThrowsAsync<IOException>(() => OldCluster.ReadAsync(settings, default)),
+            inventory = Assert.ThrowsAsync<IOException>(() => UpgradeInventory.ReadCompleteAsync(settings, default));
+        Assert.Equal(2, (await doctor).Inventory?.UnreadDatabases);
+        Assert.Single((await unlogged).Unread);
+        Assert.True(await files is { IsUnfinished: true, NotChecked.Count: 2, Damage: null });
+        Assert.All([await upgrade, await inventory], static refusal => Assert.Contains("was not checked", refusal.Message));
+
+        (CollationScanner collations, ExtensionSurvey extensions) = (new(), new());
+        int major = (await primary.ControlAsync()).MajorVersion;
+        async Task<string?> GapAsync() => (await Wait.ForAsync("a round", () => collations.ScanAsync(settings, major, default))).Gap;
+        async Task<RehearsalFailure?> SurveyAsync()
+        {
+            await using NpgsqlConnection connection = await primary.ConnectAsync();
+            await extensions.ContinueAsync(settings, await ServerFacts.ReadAsync(connection, default), default);
+            return extensions.Failures.SingleOrDefault();
+        }
+        Assert.DoesNotContain("pg_hba", await Wait.ForAsync("the gap of the collations", GapAsync));
+        Assert.False((await Wait.ForAsync("the gap of the extensions", SurveyAsync)).IsDefinite);
+        Assert.Equal(0L, await primary.SqlAsync(WaitingLogins));
+
+        await name.CloseAsync();
+        await (await copy).DisposeAsync();
+        await Wait.UntilAsync("complete results", async () => await GapAsync() is null && await SurveyAsync() is null);
+        Assert.Contains("copy", (await OldCluster.ReadAsync(settings, default)).Databases);
+    }
+
+    /// <summary>A lock can begin between the listing and the login.</summary>
+    [Fact]
+    public async Task Abandoned_logins_count_against_the_budget_until_they_end()
+    {
+        string[] databases = [.. Enumerable.Range(0, VisitBudget.Connections + 1).Select(static number => $"app{number}")];
+        await using TestInstance primary = await StartAsync(databases);
+        await using NpgsqlConnection holder = await RunAsync(
+            primary, "BEGIN" + string.Concat(databases.Select(static name => $"; ALTER DATABASE {name} RENAME TO new_{name}")));
+        var visitor = DatabaseVisitor.Of(primary.Settings, Limit);
+        Task VisitAsync(string database, CancellationToken cancellation = default) =>
+            visitor.RunAsync(DatabaseVisitor.Rows("SELECT ''"), cancellation, database);
+
+        for (long waiting = 1; waiting <= VisitBudget.Connections; waiting++)
+        {
+            await VisitAsync("postgres");
+            using var patience = new CancellationTokenSource();
+            Task abandoned = VisitAsync(databases[waiting - 1], patience.Token);
+            await Wait.UntilAsync("the login to wait", async () => waiting.Equals(await primary.SqlAsync(WaitingLogins)));
+            await patience.CancelAsync();
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => abandoned);
+            await Assert.ThrowsAsync<NpgsqlException>(() => VisitAsync(databases[0]));
+        }
+        await Assert.ThrowsAsync<NpgsqlException>(() => VisitAsync(databases[^1]));
+        Assert.Equal((long)VisitBudget.Connections, await primary.SqlAsync(WaitingLogins));
+
+        // A backup goes on without its check, and the status session is outside the budget.
+        Assert.True(await RelationFiles.CheckAsync(primary.Settings, default) is { IsUnfinished: true, Damage: null });
+        Assert.True((await ServerInventory.ReadAsync(primary.Settings, default)).Problem?.IsUnfinished);
+        await primary.StatusAsync();
+
+        await holder.CloseAsync();
+        foreach (string database in databases)
+            await Wait.UntilAsync("a visit to succeed", async () => await Record.ExceptionAsync(() => VisitAsync(database)) is null);
+        await Wait.UntilAsync("the late sessions to end",
+            async () => await primary.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE datname LIKE 'app%'") is 0L);
+    }
+
+    [Fact]
+    public async Task Checks_without_time_continue_where_they_stopped()
+    {
+        await using TestInstance primary = await StartAsync("app1", "app2", "zoo");
+        await (await RunAsync(primary, "CREATE EXTENSION tcn", "zoo")).DisposeAsync();
+
+        // Each call has time for one of five databases, which include postgres and template1.
+        for (int unread = 4; unread >= 0; unread--)
+        {
+            ServerInventory? found = (await ServerInventory.ReadAsync(primary.Settings, TimeSpan.Zero, default)).Inventory;
+            Assert.Equal((unread, unread == 0), (found?.UnreadDatabases, found?.Extensions.ContainsKey("tcn")));
+        }
+
+        var visitor = DatabaseVisitor.Of(primary.Settings, Limit);
+        List<string> visited = [];
+        var tour = new DatabaseTour<string>((_, connection, _) =>
+        {
+            visited.Add(connection.Database);
+            visitor.Budget.Spend(workMs: 60_000);
+            return Task.FromResult("");
+        });
+        for (int round = 1; round <= 5; round++)
+        {
+            await tour.ContinueAsync(visitor, static _ => false, static _ => true, default);
+            Assert.Equal((round, round is 2 or 3), (visited.Count, tour.DescribeGap("tables", static _ => true) is not null));
+        }
+        Assert.Equal(["app1", "app2", "postgres", "zoo", "app1"], visited);
+    }
+
+    [Fact]
+    public async Task A_visit_that_meets_a_lock_or_its_time_limit_is_unfinished_and_leaves_no_session()
+    {
+        await using TestInstance primary = await StartAsync();
+        await using NpgsqlConnection holder = await RunAsync(primary, "SELECT pg_advisory_lock(1)");
+        async Task<VisitObstacle?> ObstacleAsync(string sql, TimeSpan limit) => (await DatabaseVisitor.Of(primary.Settings, limit)
+            .VisitAllAsync(DatabaseVisitor.Rows(sql), default).FirstAsync()).Failure?.Obstacle;
+
+        Assert.Equal(VisitObstacle.Locked, await ObstacleAsync("SELECT pg_advisory_lock(1)::text", Limit));
+        Assert.Equal(VisitObstacle.TimedOut, await ObstacleAsync("SELECT pg_sleep(600)::text", TimeSpan.FromSeconds(2)));
+        await Wait.UntilAsync("the sessions to end",
+            async () => await primary.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'Patroni.Raft'") is 0L);
+    }
+
+    /// <summary>Autovacuum would wait for the locks too.</summary>
+    private static async Task<TestInstance> StartAsync(params string[] databases)
+    {
+        TestInstance primary = await TestInstance.PrimaryAsync("visited");
+        await primary.SqlAsync("ALTER SYSTEM SET autovacuum = off");
+        await primary.SqlAsync("SELECT pg_reload_conf()");
+        foreach (string database in databases) await primary.SqlAsync($"CREATE DATABASE {database}");
+        return primary;
+    }
+
+    /// <summary>Runs statements in a new session, which the caller ends.</summary>
+    private static async Task<NpgsqlConnection> RunAsync(TestInstance instance, string sql, string database = "postgres")
+    {
+        NpgsqlConnection connection = await instance.ConnectAsync(database);
+        await using NpgsqlCommand command = new(sql, connection) { CommandTimeout = 0 };
+        await command.ExecuteNonQueryAsync();
+        return connection;
+    }
+}
