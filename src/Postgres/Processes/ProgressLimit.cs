@@ -15,6 +15,9 @@ public sealed record ProgressLimit(string Name, TimeSpan Standstill)
     /// <summary>Whether the program has advanced since the last call. Its activity decides while this gives null.</summary>
     internal Func<bool?>? HasAdvanced { get; init; }
 
+    /// <summary>Whether the program waits for work on another host. That silence is reported only at half of the limit.</summary>
+    internal Func<bool>? AwaitsOtherHost { get; init; }
+
     /// <summary>The limit of one of PostgreSQL's programs.</summary>
     internal static ProgressLimit OfTool(string name, PostgresSettings settings, Action<string>? report) =>
         new(name, Longer(ToolStandstill, settings.PgCtlTimeout)) { Report = report };

@@ -73,7 +73,7 @@ public sealed class ProgressMonitor : IDisposable
             if (isDisposed) return;
             standstill = advanced && !hung.IsCancellationRequested ? TimeSpan.Zero : standstill + Interval;
             string what = $"{limit.Name} (process {pid}) makes no progress";
-            Report(standstill < ReportAfter && standstill < limit.Standstill / 2 ? ""
+            Report((standstill < ReportAfter || limit.AwaitsOtherHost?.Invoke() == true) && standstill < limit.Standstill / 2 ? ""
                 : limit.Standstill == TimeSpan.MaxValue ? $"{what}; check what the process is waiting for, and kill it if it hangs"
                 : standstill < limit.Standstill + ReportAfter
                     ? $"{what}, and will be killed after {limit.Standstill.TotalSeconds:0.#} s without progress; check "

@@ -6,12 +6,17 @@ namespace Patroni.Raft.Postgres.Provisioning;
 internal sealed partial class BaseBackupActivity
 {
     private volatile string? latest;
+    private volatile bool awaitsSource;
     private string? before;
+
+    /// <summary>Whether the source has accepted the request, but still runs its checkpoint or adds up the sizes of its files.</summary>
+    internal bool AwaitsSource() => awaitsSource;
 
     /// <summary>Takes a line of output.</summary>
     internal void Read(string line)
     {
-        if (CloneProgress.Parse(line) is not null) latest = Finished().IsMatch(line) ? null : line;
+        if (CloneProgress.Parse(line) is not null) (latest, awaitsSource) = (Finished().IsMatch(line) ? null : line, false);
+        else if (line.Contains("waiting for checkpoint", StringComparison.Ordinal)) awaitsSource = true;
     }
 
     /// <summary>Whether more was copied since the last call; null before the first file and after the last.</summary>

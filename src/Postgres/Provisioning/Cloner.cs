@@ -233,7 +233,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             ? ProgressLimit.OfTool("pg_basebackup", settings, Stalled)
             : ProgressLimit.OfCommand($"the replica method {method.Name}", Stalled);
         if (method.Standstill is { } standstill) limit = limit with { Standstill = standstill };
-        if (method.IsBaseBackup) limit = limit with { HasAdvanced = copied.HasAdvanced };
+        if (method.IsBaseBackup) limit = limit with { HasAdvanced = copied.HasAdvanced, AwaitsOtherHost = copied.AwaitsSource };
         ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, onLine: line =>
         {
             copied.Read(line);

@@ -196,6 +196,14 @@ internal static class NodeReport
             PresentData when world is { StateIsCurrent: true, State.Settings.Pause: true } => PostgresState.Stopped,
             // The control file of a fresh copy is that of a running server.
             PresentData when known.Actions.Last is { Succeeded: true, Kind: ActionKind.Clone or ActionKind.Rewind } => PostgresState.Stopped,
+            PresentData { NeverConsistent: true, IsStandby: true } => PostgresState.Stopped,
+            // A look at large data takes long, and says nothing about an action that has ended meanwhile.
+            PresentData when known.Actions.Last is { Succeeded: true } last && world.Postgres.LookedMs <= last.EndedMs => last.Kind switch
+            {
+                ActionKind.StartStandby or ActionKind.StartPrimary => PostgresState.Starting,
+                ActionKind.RemoveData => PostgresState.CreatingReplica,
+                _ => PostgresState.Crashed,
+            },
             PresentData => PostgresState.Crashed,
             // The look is from the time when it was under way.
             UnfinishedData { Work: UnfinishedWork.Initialization } when world.Action.IsOutdated => Initializing(world),

@@ -94,6 +94,25 @@ public sealed class ProgressMonitorTests : IDisposable
         Assert.Null(After("890/900 kB (98%), 11/11 tablespaces"));
     }
 
+    [Theory]
+    [InlineData(300, "waiting for checkpoint")]
+    [InlineData(300, "pg_basebackup: initiating base backup, waiting for checkpoint to complete")]
+    [InlineData(10, "waiting for checkpoint", "100/900 kB (11%), 0/1 tablespace")]
+    [InlineData(10)]
+    public void Only_the_wait_for_the_checkpoint_of_a_source_is_reported_late(int seconds, params string[] lines)
+    {
+        string status = "";
+        var activity = new BaseBackupActivity();
+        Array.ForEach(lines, activity.Read);
+        ProgressLimit limit = new("copy", TimeSpan.FromMinutes(10)) { Report = text => status = text, AwaitsOtherHost = activity.AwaitsSource };
+        using var monitor = new ProgressMonitor(1, limit, static () => false);
+        for (int second = 1; second <= 600; second++)
+        {
+            monitor.Count(advanced: false);
+            Assert.Equal((second >= seconds, second == 600), (status.Length > 0, monitor.Hung.IsCancellationRequested));
+        }
+    }
+
     [Fact]
     public void Silent_command_of_a_user_is_reported_and_never_killed()
     {

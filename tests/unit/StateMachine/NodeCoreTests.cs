@@ -114,6 +114,29 @@ public sealed class NodeCoreTests
         Assert.Equal(reported, output.View!.Report.State);
     }
 
+    [Theory]
+    [InlineData(ActionKind.StartStandby, 5_001, PostgresState.Starting)]
+    [InlineData(ActionKind.RemoveData, 5_001, PostgresState.CreatingReplica)]
+    [InlineData(ActionKind.StartStandby, 4_999, PostgresState.Crashed)]
+    public void Only_a_look_that_began_after_a_step_of_a_clone_shows_a_crash(ActionKind kind, long endedMs, PostgresState reported)
+    {
+        ClusterState led = TestCluster.Led("b", "a", "c").State;
+        var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), true, false, new(1_000));
+        core.Step(new Ended(new(kind, true, "", endedMs, ActionContexts.ContextOf(led))));
+        NodeObservation seen = Look(5_000, new ServerStopped(), view => view.WithState(led).WithData(data).WithIsOutdated(true));
+        Assert.Equal(reported, core.Step(seen with { NowMs = 5_002 }).View!.Report.State);
+    }
+
+    [Theory]
+    [InlineData(true, PostgresState.Stopped)]
+    [InlineData(false, PostgresState.Crashed)]
+    public void A_restarted_agent_does_not_take_a_copy_that_was_never_started_for_crashed(bool isFresh, PostgresState reported)
+    {
+        ClusterState led = TestCluster.Led("b", "a", "c").State;
+        var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), true, false, new(1_000)) { NeverConsistent = isFresh };
+        Assert.Equal(reported, core.Step(Look(5_000, new ServerStopped(), view => view.WithState(led).WithData(data))).View!.Report.State);
+    }
+
     /// <summary>A stop that was withdrawn before the signal has not interrupted PostgreSQL.</summary>
     [Theory]
     [InlineData(true, PostgresState.Stopping)]
