@@ -1,7 +1,9 @@
+using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Archiving;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
@@ -33,10 +35,13 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
     /// <inheritdoc cref="DirectoryObservation.StoredWal"/>
     public StoredWal? Latest => latest;
 
+    /// <inheritdoc cref="DirectoryObservation.Logs"/>
+    public ImmutableArray<LogDirectory> Logs { get; private set; } = [];
+
     /// <summary>Takes the order of a turn.</summary>
     public void Keep(SpaceOrder? order, long nowMs)
     {
-        if (order is not { ReadsWal: true }) latest = null;
+        if (order is not { ReadsWal: true }) (latest, Logs) = (null, []);
         if (order is null) return;
         if (order.Checkpoints && checkpoint.Task.IsCompleted && nowMs - checkpoint.AtMs >= IntervalMs)
             checkpoint = (instance.Jobs.Run("the checkpoint that frees space", () => ActionOutcome.OfAsync(CheckpointAsync)), nowMs);
@@ -63,7 +68,9 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
             latest = new();
             if (ErrorText.Of(error) != failure) LogFailed(log, failure = ErrorText.Of(error));
         }
-        if (order.ReadsWal) changed();
+        if (!order.ReadsWal) return;
+        Logs = LogUsage.Measure(instance.Settings);
+        changed();
     }
 
     /// <summary>Valid within <see cref="BacklogManager.TryChangeWal"/>, for which a start that begins later waits.</summary>

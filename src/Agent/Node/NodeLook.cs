@@ -118,6 +118,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 AreMarksKnown = seen.AreMarksKnown,
                 DiskProbe = parts.DataProbe.Latest,
                 StoredWal = parts.Space.Latest,
+                Logs = parts.Space.Logs,
             },
             Failsafe = new()
             {

@@ -117,7 +117,7 @@ internal static class DataConditionKinds
             "The agent has renamed a damaged WAL segment of the primary. Standbys and the archive may lack that WAL.",
             "[Check the standbys and the backups, and delete the file](failover.md#wal-files-were-deleted)."),
         new("disk.low", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
-            "Little space is free for data or WAL. The message names the archive or slot that retains WAL.",
+            "Little space is free for data or WAL. The message names large logs, and the archive or slot that retains WAL.",
             "[Repair the cause](troubleshooting.md#full-disk)."),
         new("disk.trouble", Severity.Critical, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "A disk is full, fails or hangs.",

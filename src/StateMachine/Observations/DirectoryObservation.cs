@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Observations;
@@ -30,4 +31,6 @@ public sealed record DirectoryObservation
     public DiskProbeResult DiskProbe { get; init; } = DiskProbeResult.None;
     /// <summary>Read only while space is low. Null before the first reading, and empty after a failure.</summary>
     public StoredWal? StoredWal { get; init; }
+    /// <summary>The logs on the volumes of the data and the WAL. Measured only while space is low.</summary>
+    public ImmutableArray<LogDirectory> Logs { get; init; } = [];
 }

@@ -5,6 +5,9 @@ namespace Patroni.Raft.StateMachine.Observations;
 /// <param name="TotalBytes">The size.</param>
 public readonly record struct VolumeSpace(long FreeBytes, long TotalBytes)
 {
-    /// <summary>Whether little is left by both measures, so that neither a tiny nor a huge volume is always low.</summary>
-    public bool IsLow => FreeBytes < Math.Min(TotalBytes / 10, 1L << 30);
+    /// <summary>The free space below which the volume is low. It has two measures, so that no tiny or huge volume is always low.</summary>
+    public long LowBytes => Math.Min(TotalBytes / 10, 1L << 30);
+
+    /// <summary>Whether little space is left.</summary>
+    public bool IsLow => FreeBytes < LowBytes;
 }

@@ -13,14 +13,25 @@ namespace Patroni.Raft.StateMachine.Space;
 /// <param name="Slot">The slot that retains the WAL; null for the archive.</param>
 public sealed record LowSpace(long FreeBytes, long RetainedBytes, string? Slot)
 {
+    /// <summary>The log files that take a notable part of the volume, and more of it than the retained WAL; or null.</summary>
+    public LogDirectory? Logs { get; init; }
+
     /// <summary>Null while there is enough space. Retained WAL counts as soon as it has taken half of the space that it can take.</summary>
     public static LowSpace? Of(NodeObservation world, DiskHealth disk)
     {
         if (disk is not { Volumes: var (wal, data), State: DiskState.Healthy or DiskState.Full } || world.Data is not PresentData) return null;
         (long bytes, string? slot) = Retention(world);
         if (bytes >= (long)SlotRules.NotableSegments * world.Postgres.SegmentBytes && (wal.IsLow || bytes > wal.FreeBytes))
-            return new(wal.FreeBytes, bytes, slot);
-        return data.IsLow ? new(data.FreeBytes, 0, null) : wal.IsLow || disk.State == DiskState.Full ? new(disk.FreeBytes, 0, null) : null;
+            return new(wal.FreeBytes, bytes, slot) { Logs = Filling(wal, bytes, static logs => logs.IsWithWal) };
+        if (data.IsLow) return new(data.FreeBytes, 0, null) { Logs = Filling(data, 0, static logs => logs.IsWithData) };
+        return wal.IsLow || disk.State == DiskState.Full
+            ? new(disk.FreeBytes, 0, null) { Logs = Filling(wal, 0, static logs => logs.IsWithWal) }
+            : null;
+
+        // The deletion of smaller logs would not even free half of the space that ends the warning.
+        LogDirectory? Filling(VolumeSpace volume, long retainedBytes, Func<LogDirectory, bool> isOnVolume) => world.Directory.Logs
+            .Where(logs => isOnVolume(logs) && logs.Bytes > retainedBytes && logs.Bytes >= Math.Max(volume.LowBytes / 2, DiskHealth.DataBytes))
+            .MaxBy(static logs => logs.Bytes);
     }
 
     /// <summary>The warning. Sizes are rounded to powers of two, because every change of the text is a Raft log entry.</summary>
@@ -31,10 +42,16 @@ public sealed record LowSpace(long FreeBytes, long RetainedBytes, string? Slot)
             ? $"start or repair the member {owner}, whose state 'patroni-raft list' shows"
             : $"repair the slot's consumer, or run 'patroni-raft slots --drop {Slot}'";
         string retained = $"at least {Size(BitOperations.Log2((ulong)RetainedBytes))} of WAL";
-        string cause = RetainedBytes == 0 ? "; enlarge the volume, delete unrelated files, or end queries with large temporary files"
+        string cause = RetainedBytes == 0
+            ? Logs is null ? "; enlarge the volume, delete unrelated files, or end queries with large temporary files" : ""
             : Slot is not null ? $", and replication slot {Slot} retains {retained}; {slotRemedy}"
             : $", and {retained} is not archived; repair the archive, or give up point-in-time recovery "
                 + "past that WAL with 'patroni-raft archive --discard'";
+        if (Logs is { } logs)
+        {
+            cause += $"{(cause.Length == 0 ? ", and" : ". Also,")} the log files in {logs.Path} take at least "
+                + $"{Size(BitOperations.Log2((ulong)logs.Bytes))}; delete or move old log files, and log less, or enlarge the volume";
+        }
         return new(ProblemCodes.DiskLow, $"less than {Size(Math.Max(24, BitOperations.Log2((ulong)FreeBytes) + 1))} is free for data or WAL{cause}");
 
         static string Size(int exponent) => exponent >= 30 ? $"{1L << (exponent - 30)} GiB" : $"{1L << exponent >> 20} MiB";

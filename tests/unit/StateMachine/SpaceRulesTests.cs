@@ -78,6 +78,23 @@ public sealed class SpaceRulesTests
     public void The_warning_advises_dropping_a_slot_only_if_no_member_owns_it(string slot, bool advises) =>
         Assert.Equal(advises, new LowSpace(0, 1 << 30, slot).Problem(cluster.State).Message.Contains("slots --drop"));
 
+    [Theory]
+    [InlineData(2_000, true, 0, true)]
+    [InlineData(2_000, false, 0, false)]
+    [InlineData(10, true, 0, false)]
+    [InlineData(2_000, true, 450, true)]
+    [InlineData(2_000, true, 4_500, false)]
+    public void The_warning_names_logs_that_take_much_of_the_same_volume(long megabytes, bool isOnVolume, int unarchived, bool names)
+    {
+        NodeView view = View(new() { Waiting = unarchived });
+        NodeObservation seen = view.Observed with
+        {
+            Directory = view.Observed.Directory with { Logs = [new("/logs", megabytes << 20, isOnVolume, isOnVolume)] },
+        };
+        string message = LowSpace.Of(seen, view.Memory.Disks.Data)!.Problem(cluster.State).Message;
+        Assert.Equal((names, unarchived > 0), (message.Contains("/logs"), message.Contains("archive --discard")));
+    }
+
     [Fact]
     public void A_stopped_member_blames_the_slot_of_an_absent_member_but_not_that_of_the_leader()
     {
