@@ -75,7 +75,7 @@ internal sealed class StatusSession : IAsyncDisposable
     /// <summary>The same connection for other settings; null when they log in otherwise, or ask for something else.</summary>
     internal StatusSession? For(LocalServer server, PostgresSettings next) =>
         ReferenceEquals(next, settings) ? this
-        : server.ConnectionString == login && Settings(next) == Settings(settings) ? new(connection, batch, next, login)
+        : server.ConnectionString == login && Settings(next) == Settings(settings) ? new(connection, batch, next, login) { ident = ident }
         : null;
 
     internal async Task<InstanceStatus> ReadAsync(CancellationToken cancellation)

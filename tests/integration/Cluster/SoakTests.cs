@@ -32,13 +32,13 @@ public sealed class SoakTests(ITestOutputHelper output)
 
             // The timer paces the load. No step relies on it for an order.
             using var pace = new PeriodicTimer(Step);
-            List<(int Cycle, string Name, long Value, long Noise)> samples = [];
+            List<(int Cycle, AgentFootprint.Figure Figure, long Value)> samples = [];
             for (int cycle = 0; cycle < Cycles; cycle++)
             {
                 await WorkAsync(cluster, primary, cycle, pace);
                 for (int step = LockedSteps; step < StepsPerCycle && await pace.WaitForNextTickAsync(); step++)
                     foreach (TestNode node in cluster.Nodes)
-                        samples.AddRange((await AgentFootprint.MeasureAsync(node)).Select(one => (cycle, one.Name, one.Value, one.Noise)));
+                        samples.AddRange((await AgentFootprint.MeasureAsync(node)).Select(one => (cycle, one.Figure, one.Value)));
             }
 
             Assert.Equal(epoch, await cluster.EpochAsync());
@@ -48,16 +48,18 @@ public sealed class SoakTests(ITestOutputHelper output)
     }
 
     /// <summary>A check that happens to run raises a sample, so each period counts with its lowest one.</summary>
-    private List<string> Grown(List<(int Cycle, string Name, long Value, long Noise)> samples)
+    private List<string> Grown(List<(int Cycle, AgentFootprint.Figure Figure, long Value)> samples)
     {
         List<string> grown = [];
-        foreach (var figure in samples.GroupBy(static one => (one.Name, one.Noise)))
+        foreach (var figure in samples.GroupBy(static one => one.Figure))
         {
             long[] lows = [.. figure.GroupBy(static one => one.Cycle).Select(static cycle => cycle.Min(static one => one.Value))];
             string line = $"{figure.Key.Name}: {string.Join(' ', lows)}";
             output.WriteLine(line);
             Assert.True(lows.Min() > 0, line);
-            if (lows[^ComparedCycles..].Min() > lows.Skip(WarmUpCycles).Take(ComparedCycles).Max() + figure.Key.Noise) grown.Add(line);
+            long[] warm = lows[WarmUpCycles..], steps = [.. warm.Zip(warm[1..], static (before, after) => after - before).Order()];
+            long total = warm[^ComparedCycles..].Min() - warm[..ComparedCycles].Max();
+            if (steps[steps.Length / 2] > figure.Key.UsualStep || total > figure.Key.Total) grown.Add(line);
         }
         return grown;
     }
@@ -98,7 +100,9 @@ public sealed class SoakTests(ITestOutputHelper output)
                 Assert.InRange(await node.SqlAsync<long>(AgentFootprint.WaitingLogins), 0, VisitBudget.Connections);
             }
             if (step == 3) await cluster.ConfigureAsync($$"""{"postgresql": {"parameters": {"work_mem": "{{4 + cycle}}MB"} } }""");
-            if (step == 7) Assert.Contains("2 databases were locked", (await cluster.CommandAsync("doctor")).Output, StringComparison.Ordinal);
+            if (step != 7) continue;
+            Assert.Matches($"extensions .*{primary.Name}.*not checked, because", (await cluster.CommandAsync("doctor")).Output);
+            Assert.DoesNotContain("pg_hba", (await cluster.CommandAsync("list")).Output, StringComparison.Ordinal);
         }
 
         Assert.False(copy.IsCompleted);

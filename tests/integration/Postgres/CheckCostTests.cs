@@ -23,9 +23,15 @@ public sealed class CheckCostTests
             Enumerable.Range(0, 300).Select(static number => $"map /^(\\w+)@domain{number}\\.example$ \\1"));
         await using LocalServer server = LocalServer.ForPolling(primary.Settings, null);
         await using StatusSession session = await StatusSession.OpenAsync(server, primary.Settings, QueryTimeout.Login);
+        StatusSession current = session;
         async Task<long> BytesAfterAsync(int readings)
         {
-            for (int i = 0; i < readings; i++) Assert.Empty(await session.ReadFileErrorsAsync(default));
+            for (int i = 0; i < readings; i++)
+            {
+                // A change of the configuration keeps the backend.
+                current = current.For(server, primary.Settings with { })!;
+                Assert.Empty(await current.ReadFileErrorsAsync(default));
+            }
             using var backend = Process.GetProcessById(session.Backend);
             return backend.PrivateMemorySize64;
         }
