@@ -137,6 +137,26 @@ public sealed class DatabaseVisitTests
             async () => await primary.SqlAsync("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'Patroni.Raft'") is 0L);
     }
 
+    [Fact]
+    public async Task Used_up_connections_are_not_blamed_on_pg_hba()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("full",
+            static settings => settings with { Parameters = settings.Parameters.SetItem("max_connections", "25") });
+        List<NpgsqlConnection> sessions = [];
+        await Wait.UntilAsync("all connections to be taken", async () =>
+        {
+            await Record.ExceptionAsync(async () => sessions.Add(await primary.ConnectAsync()));
+            return sessions.Count == 25;
+        });
+
+        VisitFailure? failure = (await ServerInventory.ReadAsync(primary.Settings, default)).Problem;
+        Assert.True(failure is { Obstacle: VisitObstacle.NoConnections, IsUnfinished: true });
+        Assert.DoesNotContain("pg_hba", failure.Describe("the server"));
+        var collations = new CollationScanner();
+        for (int round = 0; round < 3; round++) Assert.Null((await collations.ScanAsync(primary.Settings, 15, default))?.Gap);
+        foreach (NpgsqlConnection session in sessions) await session.DisposeAsync();
+    }
+
     /// <summary>Autovacuum would wait for the locks too.</summary>
     private static async Task<TestInstance> StartAsync(params string[] databases)
     {
