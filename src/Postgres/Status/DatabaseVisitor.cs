@@ -33,7 +33,7 @@ internal sealed class DatabaseVisitor(LocalServer home, TimeSpan limit, VisitBud
     // CREATE, ALTER and DROP DATABASE wait only 5 s for other sessions to end, so a visit must not queue for long.
     private const string LockTimeout = "2s";
 
-    private static readonly TimeSpan LockPause = TimeSpan.FromMilliseconds(200), AnswerMargin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LockPause = TimeSpan.FromMilliseconds(500), AnswerMargin = TimeSpan.FromSeconds(5);
 
     private static readonly string ListSql = $"""
         SELECT oid::text, {CatalogNames.Bytes("datname::text")}, (datallowconn AND datconnlimit <> -2)::text, datistemplate::text,
@@ -101,7 +101,9 @@ internal sealed class DatabaseVisitor(LocalServer home, TimeSpan limit, VisitBud
             {
                 // Autovacuum and CREATE DATABASE often hold such a lock for a moment.
                 pending.Enqueue(database);
-                if (pending.All(locked.Contains)) await Task.Delay(LockPause, cancellation);
+                if (!pending.All(locked.Contains)) continue;
+                await Task.Delay(LockPause, cancellation);
+                staleMs = 0;
             }
         }
 
