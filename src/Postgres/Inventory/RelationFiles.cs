@@ -74,19 +74,19 @@ internal sealed record RelationFiles(IReadOnlyList<string> Missing, IReadOnlyLis
 
     private static async Task<RelationFiles> SearchAsync(DatabaseVisitor visitor, CancellationToken cancellation)
     {
-        List<string> missing = [];
+        List<(string Database, string File)> missing = [];
         List<(string Subject, VisitFailure Failure)> failures = [];
         try
         {
             string[][] absent = [.. (await visitor.QueryAsync(Directories, cancellation)).Where(static row => row[1].Length > 0)];
-            missing.AddRange(absent.Select(static row => $"{row[1]} (the database {row[0]})"));
+            missing.AddRange(absent.Select(static row => (row[0], $"{row[1]} (the database {row[0]})")));
             await foreach ((string database, List<string[]>? rows, VisitFailure? failure) in visitor.VisitAsync(DatabaseVisitor.Rows(Relations),
                 all => all.Where(one => one.IsOpen && absent.All(row => row[0] != one.Name)), static _ => true, cancellation))
             {
-                if (failure is null) missing.AddRange(rows!.Select(static relation => relation[0]));
+                if (failure is null) missing.AddRange(rows!.Select(relation => (database, relation[0])));
                 // A missing library has the same code, but only the storage manager opens the files of the catalogs.
                 else if (failure.Error is PostgresException { SqlState: PostgresErrorCodes.UndefinedFile, File: "md.c" } error)
-                    missing.Add($"a catalog of the database {database} ({error.MessageText})");
+                    missing.Add((database, $"a catalog of the database {database} ({error.MessageText})"));
                 else failures.Add(($"the database {database}", failure));
             }
         }
@@ -94,7 +94,8 @@ internal sealed record RelationFiles(IReadOnlyList<string> Missing, IReadOnlyLis
         {
             failures.Add(("the remaining databases", failure));
         }
-        return new([.. missing.Distinct()], [.. failures.Select(static one => $"{one.Subject}, because {one.Failure.Cause}")])
+        string[] files = [.. missing.OrderBy(static one => one.Database, StringComparer.Ordinal).Select(static one => one.File).Distinct()];
+        return new(files, [.. failures.Select(static one => $"{one.Subject}, because {one.Failure.Cause}")])
         {
             IsUnfinished = failures.Exists(static one => one.Failure.IsUnfinished),
         };
