@@ -32,7 +32,7 @@ internal static class AgentFootprint
             (new($"{node.Name} backend descriptors", 0, 0), backends.Sum(DescriptorsOf)),
             // The runtime compiles hot methods again, and sizes its heap by the rate of allocations.
             (new($"{node.Name} agent memory", 1 << 10, 8 << 10), programs.Sum(MemoryOf)),
-            // The runtime keeps an assembly open from its first use on, and a busy machine can move the Raft leader.
+            // The runtime keeps an assembly open from its first use on.
             (new($"{node.Name} agent descriptors", 0, 4), programs.Sum(DescriptorsOf)),
         ];
     }
