@@ -13,12 +13,6 @@ internal sealed record ClusterPlan(Timing Timing)
     /// <summary>The name of the cluster.</summary>
     public string Scope { get; init; } = "bench";
 
-    /// <summary>The primary of another cluster that this one follows; null for a cluster with a primary of its own.</summary>
-    public NodeAddress? Follows { get; init; }
-
-    /// <summary><c>max_replication_slots</c>; 10 is what the servers have anyway.</summary>
-    public int ReplicationSlots { get; init; } = 10;
-
     /// <summary>Whether the nodes' own connections are protected, without which members are neither added nor removed by the command line.</summary>
     public bool HasPassword { get; init; }
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using Patroni.Raft.Bench.Load;
 
 namespace Patroni.Raft.Bench;
 
@@ -57,6 +58,13 @@ internal abstract class ManagedCluster : IAsyncDisposable
     /// <summary>Carried by every process of the cluster, its store included.</summary>
     private string Mark => "PATRONI_RAFT_BENCH_CLUSTER=" + Directory;
 
+    public static ManagedCluster Of(SystemUnderTest system, Workplace workplace, ClusterPlan plan) => system switch
+    {
+        SystemUnderTest.Postgres => new PlainCluster(workplace, plan),
+        SystemUnderTest.Patroni => new PatroniEtcdCluster(workplace, plan),
+        _ => new PatroniRaftCluster(workplace, plan),
+    };
+
     public static string ConnectionStringOf(params ReadOnlySpan<NodeAddress> nodes) =>
         $"Host={string.Join(',', nodes.ToArray().Select(n => n.Postgres))};Username=postgres;Password=bench;Database=postgres;"
         + "Timeout=1;Command Timeout=2;Cancellation Timeout=-1;Pooling=false;Host Recheck Seconds=0";
@@ -112,21 +120,6 @@ internal abstract class ManagedCluster : IAsyncDisposable
         agents[node.Name].WaitForExit();
     }
 
-    /// <summary>SIGKILL to the postmaster alone.</summary>
-    public static void CrashPostmaster(NodeAddress node) =>
-        Processes.Kill(ProcessControl.PostmasterOf(node.DataDirectory) ?? throw new InvalidOperationException($"{node.Name} has no postmaster.pid"));
-
-    /// <summary>Every process of a host stands still for a time, as under a hypervisor that is busy.</summary>
-    public static async Task StandStillAsync(NodeAddress node, TimeSpan duration)
-    {
-        var stopped = Processes.StopAll(node.Mark, node.Directory);
-        await Task.Delay(duration);
-        foreach (var id in stopped)
-        {
-            Processes.Continue(id);
-        }
-    }
-
     /// <summary>No packet reaches a host any more, and none of its packets another node.</summary>
     public void CutOff(NodeAddress node)
     {
@@ -136,9 +129,6 @@ internal abstract class ManagedCluster : IAsyncDisposable
         Array.ForEach(others, other => network.Cut(other, number));
         Array.ForEach(others, other => network.Cut(number, other));
     }
-
-    /// <summary>The network is whole again.</summary>
-    public void EndCutOff() => network!.Heal();
 
     /// <summary>The processes of the manager: everything of this cluster that is not PostgreSQL.</summary>
     public IReadOnlyList<int> ManagerProcesses() =>
@@ -162,10 +152,6 @@ internal abstract class ManagedCluster : IAsyncDisposable
         }, limit);
     }
 
-    /// <summary>The timeline of a node, which every failover and switchover raises.</summary>
-    public static async Task<int> TimelineAsync(NodeAddress node) =>
-        (int?)(await GetAsync(node, "/patroni"))?["timeline"] ?? throw new InvalidOperationException($"{node.Name} does not tell its timeline.");
-
     /// <summary>Changes the dynamic configuration.</summary>
     public static async Task ConfigureAsync(NodeAddress leader, JsonObject patch) =>
         Check("The change of the configuration", await Rest.SendAsync(HttpMethod.Patch, $"http://{leader.Api}/config", patch, seconds: 2));
@@ -173,6 +159,17 @@ internal abstract class ManagedCluster : IAsyncDisposable
     public static async Task SwitchoverAsync(NodeAddress leader, NodeAddress candidate) =>
         Check("The switchover", await Rest.SendAsync(HttpMethod.Post, $"http://{leader.Api}/switchover",
             new JsonObject { ["leader"] = leader.Name, ["candidate"] = candidate.Name }, seconds: 60));
+
+    /// <summary>Copies the logs to the directory that bench/run saves.</summary>
+    public void SaveLogs(string name)
+    {
+        var target = System.IO.Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "load", name)).FullName;
+        foreach (var node in Nodes)
+        {
+            foreach (var log in System.IO.Directory.EnumerateFiles(node.Directory, "*.log", SearchOption.AllDirectories))
+                File.Copy(log, Path.Combine(target, $"{node.Name}-{Path.GetFileName(log)}"), overwrite: true);
+        }
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -202,9 +199,6 @@ internal abstract class ManagedCluster : IAsyncDisposable
 
     protected abstract IEnumerable<string> AgentCommand(NodeAddress node);
 
-    /// <summary>The command that lists the members, with the first node's configuration file.</summary>
-    protected abstract IEnumerable<string> ListCommand { get; }
-
     /// <summary>What stands before a command that runs on the host of a node.</summary>
     protected string[] Enter(NodeAddress node)
     {
@@ -212,22 +206,6 @@ internal abstract class ManagedCluster : IAsyncDisposable
         // Linux can share the processor by session (autogroup), and every PostgreSQL process has its own. In one session, all
         // managers together would get the share of a single backend.
         return ["setsid", .. network, .. Processes.WithoutRights];
-    }
-
-    /// <summary>Runs the command that lists the members and returns what it printed.</summary>
-    public Task<string> ListAsync() => RunAsync([.. ListCommand]);
-
-    /// <summary>Runs a command and returns what it printed.</summary>
-    protected static async Task<string> RunAsync(string[] command)
-    {
-        var start = new ProcessStartInfo(command[0], command[1..]) { RedirectStandardOutput = true, RedirectStandardError = true };
-        using var process = Process.Start(start) ?? throw new InvalidOperationException($"{command[0]} did not start.");
-        var output = await process.StandardOutput.ReadToEndAsync();
-        await process.WaitForExitAsync();
-        return process.ExitCode == 0
-            ? output
-            : throw new InvalidOperationException(
-                $"{string.Join(' ', command)} ended with {process.ExitCode}: {output}{await process.StandardError.ReadToEndAsync()}");
     }
 
     public int NumberOf(NodeAddress node) => Nodes.ToList().IndexOf(node) + 1;

@@ -19,12 +19,12 @@ internal sealed class Outages : IAsyncDisposable
     /// <summary>Rows acknowledged so far.</summary>
     public long Count => writer.Acknowledged;
 
-    /// <summary>Begins to write through a connection string with several hosts, in one session or more.</summary>
-    public static Task<Outages> StartAsync(ManagedCluster cluster, int sessions = 1) => StartAsync(cluster.ConnectionString, sessions);
-
-    /// <summary>The same with the nodes of two sites, one of which takes writes.</summary>
-    public static Task<Outages> StartAsync(ManagedCluster one, ManagedCluster other) =>
-        StartAsync(ManagedCluster.ConnectionStringOf([.. one.Nodes, .. other.Nodes]), 1);
+    /// <summary>Begins to write through a connection string with several hosts.</summary>
+    public static async Task<Outages> StartAsync(ManagedCluster cluster)
+    {
+        string primary = await PrepareAsync(cluster.ConnectionString);
+        return new Outages(primary, new Writer([primary], Pace));
+    }
 
     /// <summary>
     /// Begins to write at every node at once: the first that takes a row ends the outage. What is measured is the cluster then, not how long a
@@ -34,12 +34,6 @@ internal sealed class Outages : IAsyncDisposable
     {
         string primary = await PrepareAsync(cluster.ConnectionString);
         return new Outages(primary, new Writer(cluster.Nodes.Select(static node => ManagedCluster.ConnectionStringOf(node)), Pace, waitsAtStandbys: true));
-    }
-
-    private static async Task<Outages> StartAsync(string connection, int sessions)
-    {
-        string primary = await PrepareAsync(connection);
-        return new Outages(primary, new Writer(Enumerable.Repeat(primary, sessions), Pace));
     }
 
     /// <summary>Waits until that many more rows were acknowledged.</summary>

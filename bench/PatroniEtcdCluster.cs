@@ -31,9 +31,6 @@ internal sealed class PatroniEtcdCluster(Workplace workplace, ClusterPlan plan) 
         })];
     }
 
-    // Debian installs it beside the agent.
-    protected override IEnumerable<string> ListCommand => [Workplace.Patroni + "ctl", "-c", Path.Combine(Nodes[0].Directory, "patroni.yml"), "list"];
-
     protected override IEnumerable<string> AgentCommand(NodeAddress node)
     {
         var settings = Settings.Common(node, Plan, Workplace.PostgresBin);

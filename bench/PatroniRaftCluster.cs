@@ -4,23 +4,19 @@ namespace Patroni.Raft.Bench;
 
 /// <summary>Agents of this project; their Raft group is inside them.</summary>
 /// <param name="transport"><c>raft.transport</c>: tcp or http.</param>
-internal sealed class PatroniRaftCluster(Workplace workplace, ClusterPlan plan, string transport) : ManagedCluster(workplace, "prbr", plan)
+internal sealed class PatroniRaftCluster(Workplace workplace, ClusterPlan plan, string transport = "tcp") : ManagedCluster(workplace, "prbr", plan)
 {
-    protected override IEnumerable<string> ListCommand => Command("list");
-
     /// <summary>Runs a command of <c>patroni-raft</c> on the first node and returns what it printed.</summary>
-    public Task<string> CommandAsync(params string[] arguments) => RunAsync(Command(arguments));
-
-    private string[] Command(params string[] arguments) => [Workplace.PatroniRaft, "-c", Path.Combine(Nodes[0].Directory, "patroni.yml"), .. arguments];
+    public async Task<string> CommandAsync(params string[] arguments)
+    {
+        string file = Path.Combine(Nodes[0].Directory, "patroni.yml");
+        Printed printed = await Shell.RunAsync(Workplace.PatroniRaft, ["-c", file, .. arguments], seconds: ProductionProfile.Patience);
+        return printed.ExitCode == 0 ? printed.Output : throw new InvalidOperationException($"{arguments[0]} failed: {printed}");
+    }
 
     protected override IEnumerable<string> AgentCommand(NodeAddress node)
     {
         var settings = Settings.Common(node, Plan, Workplace.PostgresBin);
-        if (Plan.Follows is { } primary)
-        {
-            settings["bootstrap"]!["dcs"]!["standby_cluster"] = new JsonObject { ["host"] = primary.Host, ["port"] = primary.PostgresPort };
-        }
-
         settings["raft"] = new JsonObject
         {
             ["transport"] = transport,

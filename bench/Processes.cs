@@ -17,8 +17,6 @@ internal static class Processes
 
     public static void Stop(int processId) => ProcessControl.Signal(processId, ProcessControl.SigStop);
 
-    public static void Continue(int processId) => ProcessControl.Signal(processId, ProcessControl.SigCont);
-
     /// <summary>Stops what <see cref="Find"/> finds until nothing else runs; returns all of it.</summary>
     public static IReadOnlyCollection<int> StopAll(string mark, string directory)
     {
@@ -111,12 +109,6 @@ internal static class Processes
 
     /// <summary>Proportional set size: private memory plus the fair share of shared pages.</summary>
     public static long PssKib(int processId) => MemoryKib(processId, "Pss:");
-
-    /// <summary>Resident set size: private memory plus all of the shared pages, as <c>ps</c> and <c>top</c> show it.</summary>
-    public static long RssKib(int processId) => MemoryKib(processId, "Rss:");
-
-    /// <summary>Whether the process is a guard of ours.</summary>
-    public static bool IsGuard(int processId) => File.ReadAllText($"/proc/{processId}/cmdline").Contains("\0guard\0", StringComparison.Ordinal);
 
     private static long MemoryKib(int processId, string name)
     {

@@ -3,52 +3,47 @@ using System.Runtime.InteropServices;
 using Patroni.Raft.Bench;
 using Patroni.Raft.Bench.Faults;
 using Patroni.Raft.Bench.Load;
-using Patroni.Raft.Bench.Profile;
 
 const string Usage = """
-    Measures patroni-raft against Patroni with etcd on this machine and prints one markdown table. Start it with bench/run.
+    Usage: bench/run --only MODE [OPTIONS]
 
-      --systems NAME[,NAME...]    what to measure: patroni (with etcd), etcd (alone), ours, http (ours over raft.transport: http);
-                                  default: patroni,ours,http. With --only load: postgres (alone), patroni, ours; default: all three
-      --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
-                                  synchronous, transport, footprint, sites, slots;
-                                  faults, probes, load, rolling, upgrade, non-voters, profile, tls, rehearsals, rejoin and site-faults
-                                  run only when named, and print their own tables
-      --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
-      --rollouts N                rolling restarts and switchovers, with --only rolling (default 20)
-      --scales N,N                scale factors of pgbench, with --only upgrade (default 34,340: about 500 MB and 5 GB; 0 for none)
-      --relations N               size of the large schema, with --only upgrade (default 15000; 0 omits it)
-      --faults NAME[,NAME...]     only these rows of the fault matrix
-      --parallel N                clusters of the fault matrix that run at the same time (default 5)
-      --runs N                    repetitions of every scenario (default 5; 50 with --only rejoin)
-      --commit-seconds N          length of each commit measurement, all repetitions together (default 10)
-      --idle-seconds N            length of the idle measurement (default 60)
-      --load-seconds N            length of each load on the REST API (default 10)
-      --lease-seconds N           how long a cluster at its lowest timing is loaded to see whether it keeps its lease (default 60)
-      --raw FILE                  where raw numbers are appended, one JSON object a line; bench/run sets it, and saves them in bench/results/
+    Measures Patroni.Raft on this machine and prints a Markdown table. docs/benchmarks.md has the methods.
 
-    With --only profile (--runs is the number of clusters per system, default 3):
-      --rows NAME[,NAME...]       only these rows: switchover, slow-archive, backlog, checkpoint, host-loss
-      --switchovers N             runs of each of the first three rows per cluster (default 3)
-      --backlog N                 WAL segments of the backlog (default 20)
-      --checkpoint-seconds N      length of the long checkpoint (default 135)
+      --systems NAME,...          patroni (with etcd) and ours, in the modes that compare them (default: both).
+                                  The mode switchover also has postgres, which is PostgreSQL alone
 
-    With --only site-faults (--runs is 3 by default):
-      --rows NAME[,NAME...]       only these rows: primary-site, primary-and-leader-site, leader-site, link
+    lost-host: the outage when the primary's host stops answering
+      --runs N                    clusters of each system (default 5)
 
-    With --only rejoin:
-      --crashes N                 runs on one cluster, before a new cluster is made (default 8)
-
-    With --only load (0 omits a row):
+    switchover: outages of switchovers, idle and under load (0 omits a row)
       --idle-switchovers N        switchovers without load (default 50)
       --switchovers N             switchovers under load (default 10)
-      --kills N                   kills of the postmaster under load, in asynchronous and again in synchronous mode (default 3)
-      --bootstraps N              new clusters whose primary's host crashes at once (default 5); 0 also omits the further crashes
-      --crashes N                 further host crashes in the last of these clusters (default 15)
-      --baseline-runs N           upper limit of each count for Patroni, and of the slow rows for PostgreSQL alone (default 3)
-      --patroni-crashes N         host crashes of Patroni, which take about a minute each (default 1)
-      --scale N                   scale factor of pgbench, also with --only rolling (default 30)
-      --wal-mib N                 WAL that pgbench writes before a kill; a quarter of it before a switchover (default 64)
+      --baseline-runs N           upper limit of both counts for Patroni, and of the second for PostgreSQL alone (default 3)
+      --scale N                   scale factor of pgbench (default 30)
+
+    idle: the time of a bootstrap, and memory and processor time at rest
+      --idle-seconds N            length of the measurement (default 60)
+
+    tls: switchovers and idle memory with managed TLS, beside a cluster without
+      --runs N                    switchovers of each cluster (default 20)
+      --idle-seconds N            length of the idle measurement (default 60)
+
+    rejoin: the time until a crashed primary streams again
+      --runs N                    crashes (default 50)
+      --crashes N                 crashes on one cluster, before a new cluster is made (default 8)
+
+    site-faults: outages after a lost site or a cut link, with 80 ms between three sites
+      --runs N                    clusters of each row (default 3)
+      --rows NAME,...             only these rows: primary-site, primary-and-leader-site, leader-site, link
+
+    faults: the fault matrix
+      --faults NAME,...           only these rows
+      --parallel N                clusters that run at the same time (default 5)
+
+    upgrade: write pauses of major upgrades, beside a bare pg_upgrade
+      --runs N                    upgrades of each size (default 5)
+      --scales N,N                scale factors of pgbench (default 34,340: about 500 MB and 5 GB; 0 for none)
+      --relations N               size of the large schema (default 15000; 0 omits it)
     """;
 
 var values = new Dictionary<string, string>();
@@ -64,56 +59,8 @@ for (var i = 0; i < args.Length; i += 2)
     values[args[i][2..]] = args[i + 1];
 }
 
-int Number(string name, int otherwise) => values.TryGetValue(name, out var text) ? int.Parse(text, CultureInfo.InvariantCulture) : otherwise;
-
-var only = values.GetValueOrDefault("only")?.Split(',') ?? [];
-var systems = values.GetValueOrDefault("systems", only is ["load"] ? "postgres,patroni,ours" : "patroni,ours,http").Split(',');
-if (only.Contains("load") && (only.Length > 1 || systems.Except(["postgres", "patroni", "ours"]).Any()))
-{
-    Console.Error.WriteLine("--only load cannot be combined with other names, and its systems are postgres, patroni and ours.");
-    return 2;
-}
-
-var faults = values.GetValueOrDefault("faults")?.Split(',');
-if (faults?.Except(Fault.All.Select(fault => fault.Name)).FirstOrDefault() is { } unknown)
-{
-    Console.Error.WriteLine($"There is no fault {unknown}. Choose from: {string.Join(", ", Fault.All.Select(fault => fault.Name))}.");
-    return 2;
-}
-
-if (Number("parallel", 1) < 1 || (faults is not null && !only.Contains("faults")))
-{
-    Console.Error.WriteLine("--parallel must be at least 1, and --faults needs --only faults.");
-    return 2;
-}
-
-var profileRows = ProfileRow.All(Number("backlog", 20), Math.Max(1, Number("checkpoint-seconds", 135)));
-var rowNames = values.GetValueOrDefault("rows")?.Split(',');
-string[] knownRows = only.Contains("site-faults") ? SiteTable.Rows : [.. profileRows.Select(row => row.Name)];
-if (rowNames?.Except(knownRows).FirstOrDefault() is { } unknownRow)
-{
-    Console.Error.WriteLine($"There is no row {unknownRow}. Choose from: {string.Join(", ", knownRows)}.");
-    return 2;
-}
-
-var options = new BenchOptions(
-    [.. systems.Where(_ => only is not ["load"]).Select(name => name switch
-    {
-        "patroni" or "etcd" => SystemUnderTest.Patroni,
-        "ours" => SystemUnderTest.PatroniRaft,
-        "http" => SystemUnderTest.PatroniRaftHttp,
-        _ => throw new ArgumentException($"There is no system {name}."),
-    })],
-    !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin", "site-faults", "tls", "rehearsals"])
-        .SelectMany(Figures.Parse)] : null,
-    Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
-    TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
-
 string Tool(string variable) => Environment.GetEnvironmentVariable(variable) ?? "";
-var workplace = new Workplace(Tool("PG_BIN_DIR"), Tool("BENCH_PATRONI_RAFT"), Tool("BENCH_RAFT_DRIVER"), Tool("BENCH_PATRONI"), Tool("BENCH_ETCD"),
-    Tool("BENCH_WRK"));
-var measurements = new Measurements(values.GetValueOrDefault("raw", "bench-raw.jsonl"));
+var workplace = new Workplace(Tool("PG_BIN_DIR"), Tool("BENCH_PATRONI_RAFT"), Tool("BENCH_PATRONI"), Tool("BENCH_ETCD"));
 
 using var stop = new CancellationTokenSource();
 void Cancel(PosixSignalContext context)
@@ -124,85 +71,83 @@ void Cancel(PosixSignalContext context)
 
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Cancel);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Cancel);
-var exitCode = 0;
 try
 {
-    await new BenchRun(options, workplace, measurements).RunAsync(stop.Token);
-    if (only.Contains("probes"))
-    {
-        await ProbeCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), options.IdleDuration, stop.Token);
-    }
-
-    if (only.Contains("non-voters"))
-    {
-        await NonVoterCost.PrintAsync(workplace, Math.Max(1, Number("non-voters", 25)), options.IdleDuration, options.Repetitions, stop.Token);
-    }
-
-    if (only.Contains("rehearsals"))
-    {
-        exitCode = await RehearsalCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), options.IdleDuration, stop.Token) ? 0 : 1;
-    }
-
-    if (only.Contains("tls"))
-    {
-        await TlsCost.PrintAsync(workplace, options.IdleDuration, Math.Max(1, Number("runs", 20)), stop.Token);
-    }
-
-    if (only.Contains("rolling"))
-    {
-        exitCode = await new RollingRestartTable(workplace, Math.Max(1, Number("rollouts", 20)), Number("scale", 30)).PrintAsync(stop.Token) ? 0 : 1;
-    }
-
-    if (only.Contains("upgrade"))
-    {
-        int[] scales = [.. values.GetValueOrDefault("scales", "34,340").Split(',').Except(["0"])
-            .Select(static scale => int.Parse(scale, CultureInfo.InvariantCulture))];
-        exitCode = await new UpgradeTable(workplace, Tool("BENCH_NEW_POSTGRES"), options.Repetitions)
-            .PrintAsync(scales, Number("relations", 15_000), stop.Token) ? 0 : 1;
-    }
-
-    if (only is ["load"])
-    {
-        var counts = new LoadOptions(Number("idle-switchovers", 50), Number("switchovers", 10), Number("kills", 3), Number("bootstraps", 5),
-            Number("crashes", 15), Number("baseline-runs", 3), Number("patroni-crashes", 1), Number("scale", 30), Number("wal-mib", 64));
-        exitCode = await new LoadTable(workplace, systems, counts).PrintAsync(stop.Token) ? 0 : 1;
-    }
-
-    if (only.Contains("site-faults"))
-    {
-        var table = new SiteTable(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])], Number("runs", 3));
-        exitCode = await table.PrintAsync(rowNames ?? knownRows, stop.Token) ? 0 : 1;
-    }
-
-    if (only.Contains("rejoin"))
-    {
-        await new RejoinTable(workplace).PrintAsync(Number("runs", 50), Math.Max(1, Number("crashes", 8)), stop.Token);
-    }
-
-    if (only.Contains("profile"))
-    {
-        var table = new ProfileTable(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])],
-            [.. profileRows.Where(row => rowNames?.Contains(row.Name) ?? true)]);
-        exitCode = await table.PrintAsync(Number("runs", 3), Number("switchovers", 3), stop.Token) ? 0 : 1;
-    }
-
-    if (only.Contains("faults"))
-    {
-        var matrix = new FaultMatrix(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])],
-            [.. Fault.All.Where(fault => faults?.Contains(fault.Name) ?? true)]);
-        exitCode = await matrix.PrintAsync(Number("parallel", 5), stop.Token) ? 0 : 1;
-    }
+    return await MeasureAsync(values.GetValueOrDefault("only", "")) ? 0 : 1;
 }
 catch (OperationCanceledException) when (stop.IsCancellationRequested)
 {
-    Console.Error.WriteLine("Interrupted; what was measured until then:");
-    exitCode = 130;
+    Console.Error.WriteLine("Interrupted.");
+    return 130;
+}
+catch (ArgumentException e)
+{
+    Console.Error.WriteLine(e.Message);
+    return 2;
 }
 catch (Exception e) when (e is InvalidOperationException or TimeoutException or IOException or HttpRequestException or Npgsql.NpgsqlException)
 {
-    Console.Error.WriteLine($"Stopped: {e.Message}\nWhat was measured until then:");
-    exitCode = 1;
+    Console.Error.WriteLine($"Stopped: {e.Message}");
+    return 1;
 }
 
-if (options.Only is not []) Console.WriteLine(Report.Write(measurements, workplace));
-return exitCode;
+// Returns whether the table is complete, and its checks have passed.
+async Task<bool> MeasureAsync(string mode)
+{
+    var idle = TimeSpan.FromSeconds(Number("idle-seconds", 60));
+    switch (mode)
+    {
+        case "lost-host":
+            await new LostHostTable(workplace, Systems()).PrintAsync(Number("runs", 5), stop.Token);
+            return true;
+        case "switchover":
+            var counts = new SwitchoverOptions(Number("idle-switchovers", 50, least: 0), Number("switchovers", 10, least: 0),
+                Number("baseline-runs", 3), Number("scale", 30));
+            return await new SwitchoverTable(workplace, Systems("postgres"), counts).PrintAsync(stop.Token);
+        case "idle":
+            await IdleCost.PrintAsync(workplace, Systems(), idle, stop.Token);
+            return true;
+        case "tls":
+            await TlsCost.PrintAsync(workplace, idle, Number("runs", 20), stop.Token);
+            return true;
+        case "rejoin":
+            await new RejoinTable(workplace).PrintAsync(Number("runs", 50), Number("crashes", 8), stop.Token);
+            return true;
+        case "site-faults":
+            return await new SiteTable(workplace, Systems(), Number("runs", 3)).PrintAsync(Chosen("rows", SiteTable.Rows), stop.Token);
+        case "faults":
+            string[] faults = Chosen("faults", [.. Fault.All.Select(static fault => fault.Name)]);
+            return await new FaultMatrix(workplace, Systems(), [.. Fault.All.Where(fault => faults.Contains(fault.Name))])
+                .PrintAsync(Number("parallel", 5), stop.Token);
+        case "upgrade":
+            int[] scales = [.. values.GetValueOrDefault("scales", "34,340").Split(',').Except(["0"])
+                .Select(static scale => int.Parse(scale, CultureInfo.InvariantCulture))];
+            return await new UpgradeTable(workplace, Tool("BENCH_NEW_POSTGRES"), Number("runs", 5))
+                .PrintAsync(scales, Number("relations", 15_000, least: 0), stop.Token);
+        default:
+            throw new ArgumentException(Usage);
+    }
+}
+
+int Number(string name, int otherwise, int least = 1) =>
+    !values.TryGetValue(name, out var text) ? otherwise
+    : int.TryParse(text, CultureInfo.InvariantCulture, out int number) && number >= least ? number
+    : throw new ArgumentException($"--{name} must be a whole number of at least {least}.");
+
+string[] Chosen(string name, string[] known)
+{
+    string[] chosen = values.GetValueOrDefault(name)?.Split(',') ?? known;
+    return chosen.Except(known).FirstOrDefault() is { } unknown
+        ? throw new ArgumentException($"--{name} has no {unknown}. Choose from: {string.Join(", ", known)}.")
+        : chosen;
+}
+
+SystemUnderTest[] Systems(params string[] further) =>
+[
+    .. Chosen("systems", [.. further, "patroni", "ours"]).Select(static name => name switch
+    {
+        "postgres" => SystemUnderTest.Postgres,
+        "patroni" => SystemUnderTest.Patroni,
+        _ => SystemUnderTest.PatroniRaft,
+    }),
+];

@@ -3,6 +3,14 @@ using System.Text.Json.Nodes;
 
 namespace Patroni.Raft.Bench;
 
+internal enum SystemUnderTest
+{
+    /// <summary>PostgreSQL without a manager.</summary>
+    Postgres,
+    Patroni,
+    PatroniRaft,
+}
+
 /// <summary>The three timings that decide how fast a failure is noticed; seconds, as in the dynamic configuration.</summary>
 internal sealed record Timing(double TtlSeconds, double LoopWaitSeconds, double RetryTimeoutSeconds)
 {
@@ -15,15 +23,12 @@ internal sealed record Timing(double TtlSeconds, double LoopWaitSeconds, double 
     /// <summary>What patroni-raft has when nothing is set.</summary>
     public static readonly Timing OursUsual = new(10, 2, 3);
 
-    /// <summary>The lowest that patroni-raft accepts.</summary>
-    public static readonly Timing OursLowest = new(3, 0.5, 1);
-
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"ttl {TtlSeconds} loop_wait {LoopWaitSeconds} retry_timeout {RetryTimeoutSeconds}");
 }
 
 /// <summary>Where the programs are found; an empty path means that the system is not measured.</summary>
-internal sealed record Workplace(string PostgresBin, string PatroniRaft, string RaftDriver, string Patroni, string Etcd, string Wrk);
+internal sealed record Workplace(string PostgresBin, string PatroniRaft, string Patroni, string Etcd);
 
 /// <summary>One member of a cluster under test.</summary>
 internal sealed record NodeAddress(string Name, string Directory, int PostgresPort, int ApiPort, int ConsensusPort, int EtcdClientPort)
@@ -72,7 +77,7 @@ internal static class Settings
                 {
                     ["use_pg_rewind"] = true,
                     ["parameters"] = new JsonObject
-                    { ["max_connections"] = 50, ["wal_keep_size"] = "256MB", ["max_replication_slots"] = plan.ReplicationSlots },
+                    { ["max_connections"] = 50, ["wal_keep_size"] = "256MB", ["max_replication_slots"] = 10 },
                 },
             },
             ["initdb"] = new JsonArray("data-checksums", new JsonObject { ["encoding"] = "UTF8" }, new JsonObject { ["locale"] = "C" }),

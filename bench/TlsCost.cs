@@ -8,10 +8,10 @@ internal static class TlsCost
     public static async Task PrintAsync(Workplace workplace, TimeSpan idle, int switchovers, CancellationToken cancellation)
     {
         // Memory is measured for one cluster at a time, because two clusters would share the pages of the program.
-        await using PatroniRaftCluster without = new(workplace, new(Timing.OursUsual) { HasPassword = true }, "tcp");
+        await using PatroniRaftCluster without = new(workplace, new(Timing.OursUsual) { HasPassword = true });
         Footprint plain = await MeasureIdleAsync(without, usesTls: false, idle, cancellation);
         await without.StopAgentsAsync();
-        await using PatroniRaftCluster with = new(workplace, new(Timing.OursUsual) { HasPassword = true }, "tcp");
+        await using PatroniRaftCluster with = new(workplace, new(Timing.OursUsual) { HasPassword = true });
         Footprint tls = await MeasureIdleAsync(with, usesTls: true, idle, cancellation);
         await StartAsync(without, cancellation);
 
@@ -19,8 +19,8 @@ internal static class TlsCost
         List<double> plainMs = [], tlsMs = [];
         while (tlsMs.Count < switchovers)
         {
-            plainMs.Add(await OutageMsAsync(without));
-            tlsMs.Add(await OutageMsAsync(with));
+            plainMs.Add(await OutageMsAsync(without).WaitAsync(cancellation));
+            tlsMs.Add(await OutageMsAsync(with).WaitAsync(cancellation));
         }
         Console.WriteLine($"{Report.Heading(workplace)}; {Timing.OursUsual}; idle for {idle.TotalSeconds} s; {switchovers} switchovers.\n");
         Console.WriteLine("| | plain | managed TLS | ratio |\n|---|---|---|---|");
@@ -29,10 +29,18 @@ internal static class TlsCost
         Row("Memory of three idle nodes (PSS), MiB", plain.PssMib, tls.PssMib);
         Row("CPU of three idle nodes, % of a core", plain.CpuPercentOfACore, tls.CpuPercentOfACore);
 
-        async Task<double> OutageMsAsync(PatroniRaftCluster cluster) =>
-            (await Scenarios.SwitchoverAsync(cluster).WaitAsync(cancellation)).LongestGap.TotalMilliseconds;
-
         static void Row(string title, double without, double with) => Console.WriteLine($"| {title} | {without:0.0} | {with:0.0} | {with / without:0.00} |");
+    }
+
+    private static async Task<double> OutageMsAsync(PatroniRaftCluster cluster)
+    {
+        var leader = await cluster.WaitHealthyAsync(Limit);
+        await using var writer = await Outages.StartAsync(cluster);
+        await writer.WaitSteadyAsync(TimeSpan.FromSeconds(2), Limit);
+        await ManagedCluster.SwitchoverAsync(leader, cluster.Nodes.First(node => node != leader));
+        await cluster.WaitHealthyAsync(Limit);
+        await writer.WaitSteadyAsync(TimeSpan.FromSeconds(1), Limit);
+        return (await writer.FinishAsync()).LongestGap.TotalMilliseconds;
     }
 
     private static async Task<Footprint> MeasureIdleAsync(PatroniRaftCluster cluster, bool usesTls, TimeSpan idle, CancellationToken cancellation)

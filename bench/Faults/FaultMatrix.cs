@@ -23,7 +23,7 @@ internal sealed class FaultMatrix(Workplace workplace, SystemUnderTest[] systems
         finally
         {
             Console.WriteLine($"{Report.Heading(workplace)}; {Timing.OursUsual}; {parallel} clusters at a time.\n");
-            Console.WriteLine($"| row | fault |{string.Concat(systems.Select(system => $" {NameOf(system)} | lost rows |"))}");
+            Console.WriteLine($"| row | fault |{string.Concat(systems.Select(system => $" {Report.NameOf(system, workplace)} | lost rows |"))}");
             Console.WriteLine($"|---|---|{string.Concat(systems.Select(_ => "---|---|"))}");
             foreach (var fault in faults)
             {
@@ -59,8 +59,4 @@ internal sealed class FaultMatrix(Workplace workplace, SystemUnderTest[] systems
             return "not measured | -";
         }
     }
-
-    private string NameOf(SystemUnderTest system) => system == SystemUnderTest.Patroni
-        ? $"{Report.Version(workplace.Patroni)} + {Report.Version(workplace.Etcd)}"
-        : Report.Version(workplace.PatroniRaft);
 }

@@ -56,7 +56,7 @@ internal sealed class SiteTable(Workplace workplace, IReadOnlyList<SystemUnderTe
         bool isPatroni = system == SystemUnderTest.Patroni;
         var plan = new ClusterPlan(Timing)
         { Nodes = nodes, SynchronousMode = "quorum", IsApart = true, Adjust = (node, file) => Adjust(node, file, isPatroni, nodes) };
-        await using ManagedCluster cluster = isPatroni ? new PatroniEtcdCluster(workplace, plan) : new PatroniRaftCluster(workplace, plan, "tcp");
+        await using ManagedCluster cluster = ManagedCluster.Of(system, workplace, plan);
         using var delay = new SiteDelay(cluster.Network, [.. cluster.Nodes.GroupBy(SiteOf).Select(site => site.Select(cluster.NumberOf).ToArray())]);
         NodeAddress[] In(int site) => [.. cluster.Nodes.Where(node => SiteOf(node) == site)];
         cluster.Start();

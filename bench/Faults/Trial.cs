@@ -156,9 +156,7 @@ internal sealed class Trial(Workplace workplace, SystemUnderTest system, Fault f
 
     private ManagedCluster Create(ClusterPlan plan)
     {
-        ManagedCluster cluster = system == SystemUnderTest.Patroni
-            ? new PatroniEtcdCluster(workplace, plan)
-            : new PatroniRaftCluster(workplace, plan, "tcp");
+        var cluster = ManagedCluster.Of(system, workplace, plan);
         DeferAsync(cluster.DisposeAsync);
         return cluster;
     }

@@ -11,12 +11,11 @@ namespace Patroni.Raft.Bench.Load;
 /// <param name="Repair">From the fault until the repair begins, such as the return of a host.</param>
 internal sealed record LoadRun(TimeSpan Outage, TimeSpan Rejoin, int Lost, string? Failure, TimeSpan Repair);
 
-/// <summary>The scenarios of <see cref="LoadTable"/> on one cluster. Each leaves the cluster ready for the next.</summary>
+/// <summary>Switchovers and crashes on one cluster. Each leaves the cluster ready for the next.</summary>
 internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(Wait.Seconds);
     private readonly PlainCluster? plain = cluster as PlainCluster;
-    private bool isSynchronous = cluster.IsSynchronous;
 
     private string Pgbench => Path.Combine(workplace.PostgresBin, "pgbench");
 
@@ -38,14 +37,6 @@ internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
         await Task.WhenAll(cluster.Nodes.Where(node => node != primary).Select(static node => node.SqlAsync("CHECKPOINT", Wait.Seconds)));
     }
 
-    public async Task SynchronizeAsync()
-    {
-        var primary = await ReadyAsync();
-        isSynchronous = true;
-        var patch = new JsonObject { ["synchronous_mode"] = true };
-        if (plain is null) await ManagedCluster.ConfigureAsync(primary, patch);
-    }
-
     public Task<LoadRun> SwitchoverAsync(long walBytes) => MeasureAsync(walBytes, async primary =>
     {
         var candidate = cluster.Nodes[cluster.NumberOf(primary) % cluster.Nodes.Count];
@@ -58,31 +49,17 @@ internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
         }
 
         return null;
-    }, (former, primary) => plain?.RejoinAsync(former, primary, rewinds: false) ?? Task.CompletedTask);
-
-    public Task<LoadRun> KillPostmasterAsync(long walBytes) => MeasureAsync(walBytes, async primary =>
-    {
-        if (plain is null) ManagedCluster.CrashPostmaster(primary);
-        else
-        {
-            plain.CrashHost(primary);
-            if (isSynchronous) await plain.PromoteBestAsync(primary);
-            else plain.StartAgent(primary);
-        }
-
-        return null;
-    }, (former, primary) => plain is not null && former != primary ? plain.RejoinAsync(former, primary, rewinds: true) : Task.CompletedTask);
+    }, (former, primary) => plain?.RejoinAsync(former, primary) ?? Task.CompletedTask);
 
     /// <summary>The host returns as soon as writes have resumed.</summary>
-    public Task<LoadRun> CrashHostAsync() => MeasureAsync(0, async primary =>
+    public Task<LoadRun> CrashHostAsync() => MeasureAsync(0, primary =>
     {
         cluster.CrashHost(primary);
-        if (plain is not null) await plain.PromoteBestAsync(primary);
-        return null;
-    }, async (former, primary) =>
+        return Task.FromResult<string?>(null);
+    }, (former, _) =>
     {
-        if (plain is null) cluster.StartAgent(former);
-        else await plain.RejoinAsync(former, primary, rewinds: true);
+        cluster.StartAgent(former);
+        return Task.CompletedTask;
     });
 
     private async Task<LoadRun> MeasureAsync(long walBytes, Func<NodeAddress, Task<string?>> fault, Func<NodeAddress, NodeAddress, Task> repair)
@@ -97,7 +74,7 @@ internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
             if (load is not null) await former.UntilAsync($"pg_current_wal_lsn() - '0/0' >= {await WalAsync(former) + walBytes}", Wait.Seconds);
             var watch = Stopwatch.StartNew();
             var failure = await fault(former);
-            // The sessions of a killed postmaster commit for a moment longer.
+            // pgbench ends when the former primary closes its sessions.
             while (load is { HasExited: false } && failure is null && watch.Elapsed < Limit) await Task.Delay(10);
             await writer.MoreAsync(20);
             var primary = await Wait.ForAsync("a primary", () => PrimaryAsync(streaming: 0));
@@ -119,18 +96,13 @@ internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
     private async Task<NodeAddress> ReadyAsync()
     {
         var primary = await WholeAsync();
-        if (plain is not null)
-        {
-            if (isSynchronous) await PlainCluster.SynchronizeAsync(primary);
-            return primary;
-        }
-
+        if (plain is not null) return primary;
         await Wait.UntilAsync("all members to report the primary's timeline", async () =>
             (await Rest.SendAsync(HttpMethod.Get, $"http://{primary.Api}/cluster")).Json?["members"] is JsonArray members
             && members.Count(static member => (string?)member!["state"] is "running" or "streaming") == cluster.Nodes.Count
             && members.Any(member => (string?)member!["name"] == primary.Name && (string?)member["role"] == "leader")
             && members.DistinctBy(static member => (int?)member!["timeline"]).Count() == 1);
-        if (isSynchronous) await cluster.WaitSynchronousAsync(primary, Limit);
+        if (cluster.IsSynchronous) await cluster.WaitSynchronousAsync(primary, Limit);
         return primary;
     }
 

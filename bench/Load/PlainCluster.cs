@@ -8,8 +8,6 @@ namespace Patroni.Raft.Bench.Load;
 /// </summary>
 internal sealed class PlainCluster(Workplace workplace, ClusterPlan plan) : ManagedCluster(workplace, "prbn", plan)
 {
-    protected override IEnumerable<string> ListCommand => throw new InvalidOperationException("PostgreSQL alone has no list of members.");
-
     protected override IEnumerable<string> AgentCommand(NodeAddress node) =>
     [
         Tool("postgres"), "-D", node.DataDirectory, "-p", Port(node), "-k", node.Directory, "-c", $"cluster_name={node.Name}",
@@ -35,13 +33,6 @@ internal sealed class PlainCluster(Workplace workplace, ClusterPlan plan) : Mana
         }
     }
 
-    /// <summary>Makes commits wait for one standby.</summary>
-    public static async Task SynchronizeAsync(NodeAddress primary)
-    {
-        await SetAsync(primary, "synchronous_standby_names", "*");
-        await primary.UntilAsync("EXISTS (SELECT FROM pg_stat_replication WHERE sync_state = 'sync')");
-    }
-
     /// <summary>Stops the primary cleanly, and promotes the candidate.</summary>
     public async Task SwitchAsync(NodeAddress primary, NodeAddress candidate)
     {
@@ -51,24 +42,10 @@ internal sealed class PlainCluster(Workplace workplace, ClusterPlan plan) : Mana
         await session.SqlAsync("SELECT pg_promote(false)");
     }
 
-    /// <summary>Promotes the standby with the most WAL.</summary>
-    public async Task PromoteBestAsync(NodeAddress lost)
-    {
-        var standbys = await Task.WhenAll(Nodes.Where(node => node != lost).Select(static async node =>
-            (Node: node, Received: (long)(await node.SqlAsync("SELECT (pg_last_wal_receive_lsn() - '0/0')::bigint"))!)));
-        await standbys.MaxBy(static standby => standby.Received).Node.SqlAsync("SELECT pg_promote(false)");
-    }
-
     /// <summary>Makes all other nodes follow the new primary. The former primary is stopped.</summary>
-    public async Task RejoinAsync(NodeAddress former, NodeAddress primary, bool rewinds)
+    public async Task RejoinAsync(NodeAddress former, NodeAddress primary)
     {
         foreach (var node in Nodes.Where(node => node != former && node != primary)) await SetAsync(node, "primary_conninfo", Conninfo(primary));
-        if (rewinds)
-        {
-            await primary.SqlAsync("CHECKPOINT");
-            await Shell.MustAsync(Tool("pg_rewind"), "-D", former.DataDirectory, "--source-server", Conninfo(primary));
-        }
-
         StartStandby(former, primary);
     }
 

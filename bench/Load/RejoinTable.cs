@@ -24,7 +24,7 @@ internal sealed class RejoinTable(Workplace workplace)
 
     private async Task OnClusterAsync(int crashes, CancellationToken cancellation)
     {
-        await using var cluster = new PatroniRaftCluster(workplace, new(Timing.PatroniUsual) { SynchronousMode = "on" }, "tcp");
+        await using var cluster = new PatroniRaftCluster(workplace, new(Timing.PatroniUsual) { SynchronousMode = "on" });
         var scenarios = new LoadScenarios(cluster, workplace);
         string[] Incarnations() =>
             [.. cluster.Nodes.Select(static node => File.ReadLines(Path.Combine(node.DataDirectory, DataIncarnation.FileName)).First())];
@@ -43,7 +43,7 @@ internal sealed class RejoinTable(Workplace workplace)
         }
         finally
         {
-            LoadTable.SaveLogs(cluster, $"ours-rejoin{runs.Count}");
+            cluster.SaveLogs($"ours-rejoin{runs.Count}");
         }
     }
 

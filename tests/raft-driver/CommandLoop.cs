@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Diagnostics;
 using System.Globalization;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
@@ -47,7 +46,6 @@ internal sealed class CommandLoop(RaftNode node, ListMachine machine)
                 "h" => machine.HashAt(long.Parse(parts[2]))?.ToString(CultureInfo.InvariantCulture) ?? "none",
                 "dump" => Dump(parts[2]),
                 "fill" => await FillAsync(ulong.Parse(parts[2]), int.Parse(parts[3]), int.Parse(parts[4]), int.Parse(parts[5])),
-                "bench" => await BenchAsync(int.Parse(parts[2]), double.Parse(parts[3], CultureInfo.InvariantCulture), int.Parse(parts[4])),
                 "add" => (await node.AddMemberAsync(RaftAddress.Parse(parts[2]), CancellationToken.None)).ToString(),
                 "remove" => (await node.RemoveMemberAsync(RaftAddress.Parse(parts[2]), CancellationToken.None)).ToString(),
                 "transfer" => (await node.TransferAsync(RaftAddress.Parse(parts[2]), TimeSpan.FromSeconds(60), CancellationToken.None)).ToString(),
@@ -133,33 +131,5 @@ internal sealed class CommandLoop(RaftNode node, ListMachine machine)
             }
         }));
         return "ok";
-    }
-
-    private async Task<string> BenchAsync(int proposers, double seconds, int size)
-    {
-        var proposer = (ulong)Random.Shared.NextInt64();
-        long sequence = 0;
-        var all = new List<double>();
-        var until = Stopwatch.GetTimestamp() + (long)(seconds * Stopwatch.Frequency);
-        await Task.WhenAll(Enumerable.Range(0, proposers).Select(_ => Task.Run(async () =>
-        {
-            var mine = new List<double>();
-            while (Stopwatch.GetTimestamp() < until)
-            {
-                var id = new ProposalId(proposer, (ulong)Interlocked.Increment(ref sequence));
-                var start = Stopwatch.GetTimestamp();
-                await node.ProposeAsync(id, ListMachine.Command(id, size), TimeSpan.FromSeconds(30), CancellationToken.None);
-                mine.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
-            }
-
-            lock (all)
-            {
-                all.AddRange(mine);
-            }
-        })));
-        all.Sort();
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"count={all.Count} rate={all.Count / seconds:F0} p50={all[all.Count / 2]:F3} p99={all[(int)(all.Count * 0.99)]:F3} max={all[^1]:F1}");
     }
 }

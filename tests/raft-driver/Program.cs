@@ -5,7 +5,7 @@ using Patroni.Raft.Raft.Node;
 using Patroni.Raft.RaftDriver;
 using Patroni.Raft.RaftDriver.Harness;
 
-// One Raft node with a toy state, spoken to over stdin and stdout; used by the integration tests and the benchmark.
+// One Raft node with a toy state, spoken to over stdin and stdout; used by the integration tests.
 var arguments = new Dictionary<string, string>(StringComparer.Ordinal);
 for (var i = 0; i + 1 < args.Length; i += 2)
 {
