@@ -1,20 +1,35 @@
+using System.IO.Enumeration;
+
 namespace Patroni.Raft.Postgres.Directories;
 
 /// <summary>Lists a data directory as pg_rewind does: it follows the links to the WAL directory and the tablespaces, and no other links.</summary>
 internal static class DataFiles
 {
+    private static readonly EnumerationOptions Everything = new() { AttributesToSkip = 0, IgnoreInaccessible = false };
+
     /// <summary>Every file and directory with its relative path, in a stable order.</summary>
     /// <exception cref="UnauthorizedAccessException">A directory cannot be read; the message names it.</exception>
-    internal static IEnumerable<(string Path, FileSystemInfo Entry)> Walk(string dataDir) => Walk(new(dataDir), "");
+    internal static IEnumerable<(string Path, FileSystemInfo Entry)> Walk(string dataDir) => Walk(dataDir, "");
 
-    private static IEnumerable<(string Path, FileSystemInfo Entry)> Walk(DirectoryInfo directory, string prefix)
+    /// <summary>Whether a link at this relative path is followed.</summary>
+    internal static bool IsFollowed(string path) => path == "pg_wal" || Path.GetDirectoryName(path) == "pg_tblspc";
+
+    /// <summary>The bytes of an entry. Zero for a directory, and for a file that no longer exists.</summary>
+    internal static long SizeOf(FileSystemInfo? entry) => entry is FileInfo { Exists: true } file ? file.Length : 0;
+
+    private static IEnumerable<(string Path, FileSystemInfo Entry)> Walk(string directory, string prefix)
     {
-        foreach (FileSystemInfo entry in directory.EnumerateFileSystemInfos().OrderBy(static entry => entry.Name, StringComparer.Ordinal))
+        // One database can have a million files, so only their names are kept for sorting.
+        List<(string Name, bool IsDirectory)> names = [.. new FileSystemEnumerable<(string, bool)>(
+            directory, static (ref entry) => (entry.FileName.ToString(), entry.IsDirectory), Everything)];
+        names.Sort(static (one, other) => string.CompareOrdinal(one.Name, other.Name));
+        foreach ((string name, bool isDirectory) in names)
         {
-            string path = prefix + entry.Name;
+            string path = prefix + name, full = Path.Combine(directory, name);
+            FileSystemInfo entry = isDirectory ? new DirectoryInfo(full) : new FileInfo(full);
             yield return (path, entry);
-            if (entry is not DirectoryInfo inner || inner.LinkTarget is not null && path != "pg_wal" && prefix != "pg_tblspc/") continue;
-            foreach ((string, FileSystemInfo) found in Walk(inner, path + "/")) yield return found;
+            if (!isDirectory || entry.LinkTarget is not null && !IsFollowed(path)) continue;
+            foreach ((string, FileSystemInfo) found in Walk(full, path + "/")) yield return found;
         }
     }
 
@@ -24,7 +39,7 @@ internal static class DataFiles
     /// </summary>
     internal static void RemoveSockets(string dataDir)
     {
-        foreach ((_, FileSystemInfo entry) in Walk(dataDir).Where(static file => file.Entry is FileInfo { LinkTarget: null }).ToList())
+        foreach ((_, FileSystemInfo entry) in Walk(dataDir).Where(static file => file.Entry is FileInfo { LinkTarget: null }))
             if (RegularFile.SizeOf(entry.FullName) is null) entry.Delete();
     }
 }
