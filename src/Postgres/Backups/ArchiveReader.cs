@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
@@ -71,11 +72,32 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
             paths.ToImmutableDictionary(static path => path.Timeline), times.ToImmutableDictionary());
     }
 
-    /// <summary>A process costs more than a request, so a large part of the archive is listed with all the rest.</summary>
-    private async Task<Dictionary<string, WalDirectory>> ListAsync(HashSet<string> names, int total, CancellationToken cancellation)
+    /// <summary>
+    /// Divides directories into groups, and returns the prefix of each group. No group has more names than the limit.
+    /// </summary>
+    internal static IEnumerable<string> PrefixesOf(IReadOnlyCollection<string> names, int limit, string common = "") =>
+        names.Count <= limit
+            ? [common]
+            : names.GroupBy(name => name[..(common.Length + 1)]).SelectMany(group => PrefixesOf([.. group], limit, group.Key));
+
+    /// <summary>
+    /// A process costs more than a request, so a large part of the archive is listed with all the rest. One process
+    /// waits for each response of an object store in turn, so several processes share that listing.
+    /// </summary>
+    private async Task<ConcurrentDictionary<string, WalDirectory>> ListAsync(
+        HashSet<string> names, int total, CancellationToken cancellation)
     {
-        Dictionary<string, WalDirectory> found = [];
+        ConcurrentDictionary<string, WalDirectory> found = [];
+        var parallel = new ParallelOptions { MaxDegreeOfParallelism = ParallelCalls, CancellationToken = cancellation };
         if (names.Count > 2 * FreshDirectories && names.Count > total / 4)
+        {
+            int share = tool.ListsByPrefix ? Math.Max(FreshDirectories, names.Count / ParallelCalls) : names.Count;
+            await Parallel.ForEachAsync(PrefixesOf(names, share), parallel, ListGroupAsync);
+        }
+        else await Parallel.ForEachAsync(names, parallel, ListOneAsync);
+        return found;
+
+        async ValueTask ListGroupAsync(string prefix, CancellationToken ending)
         {
             // The entries of one directory follow each other.
             (string Name, List<RepositoryEntry> Entries) current = ("", []);
@@ -84,9 +106,8 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
                 if (entry.Name.Split('/') is not [var directory, var file] || !names.Contains(directory)) return;
                 if (directory != current.Name) Flush(directory);
                 current.Entries.Add(entry with { Name = file });
-            }, cancellation);
+            }, ending, prefix);
             Flush("");
-            return found;
 
             void Flush(string next)
             {
@@ -94,18 +115,12 @@ public sealed class ArchiveReader(PgBackRest tool, string id, int segmentBytes)
                 current = (next, []);
             }
         }
-        foreach (string[] some in names.Chunk(ParallelCalls))
-        {
-            WalDirectory[] listed = await Task.WhenAll(some.Select(ListOneAsync));
-            foreach ((string name, WalDirectory contents) in some.Zip(listed)) found[name] = contents;
-        }
-        return found;
 
-        async Task<WalDirectory> ListOneAsync(string name)
+        async ValueTask ListOneAsync(string name, CancellationToken ending)
         {
             List<RepositoryEntry> entries = [];
-            await tool.ListAsync($"{Root}/{name}", recurses: false, entries.Add, cancellation);
-            return Summarize(entries);
+            await tool.ListAsync($"{Root}/{name}", recurses: false, entries.Add, ending);
+            found[name] = Summarize(entries);
         }
     }
 

@@ -38,6 +38,12 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <summary>Whether the operator's options let an expiry delete WAL between the remaining backups.</summary>
     public bool ExpiresWalEarly => Options.Get("repo1-retention-archive", "expire") is not null;
 
+    /// <summary>
+    /// Whether the repository is an object store. It omits the names that lack the prefix of a listing, whereas
+    /// pgBackRest reads all directories of a file system.
+    /// </summary>
+    public bool ListsByPrefix => Options.Get("repo1-type") is "s3" or "azure" or "gcs";
+
     private SharedOptions Options => new(File.ReadAllText(repository.OptionsFile));
 
     /// <summary>Whether an option holds a credential.</summary>
@@ -210,10 +216,15 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <param name="recurses">Whether the subdirectories are listed too. Their entries have relative paths as names.</param>
     /// <param name="found">Receives each entry, on another thread.</param>
     /// <param name="cancellation">Kills pgBackRest.</param>
-    public async Task ListAsync(string directory, bool recurses, Action<RepositoryEntry> found, CancellationToken cancellation)
+    /// <param name="prefix">Letters and digits with which the names begin, also those in the subdirectories.</param>
+    public async Task ListAsync(
+        string directory, bool recurses, Action<RepositoryEntry> found, CancellationToken cancellation, string prefix = "")
     {
         string? unread = null;
-        ChildSpec spec = Spec([.. JsonOutput, .. recurses ? (string[])["--recurse"] : [], "repo-ls", directory]) with { LineEnd = '}' };
+        List<string> options = [.. JsonOutput];
+        if (recurses) options.Add("--recurse");
+        if (prefix.Length > 0) options.Add($"--filter=^{prefix}");
+        ChildSpec spec = Spec([.. options, "repo-ls", directory]) with { LineEnd = '}' };
         await RunAsync(spec, piece =>
         {
             if (unread?.Length > LongestEntry) return;

@@ -41,6 +41,27 @@ public sealed class ArchiveReaderTests : IDisposable
     }
 
     [Fact]
+    public async Task The_prefixes_for_an_object_store_list_each_file_once()
+    {
+        string[] directories = [.. Enumerable.Range(0, 60).Select(static number => $"{1 + (number / 40):X8}{number:X8}")];
+        string[] files = [.. directories.Select(static name => $"{name}/{name}00000001")];
+        foreach (string file in files) Write($"archive/{file}", "WAL");
+
+        List<string> listed = [];
+        foreach (string prefix in ArchiveReader.PrefixesOf(directories, limit: 20))
+        {
+            int before = listed.Count;
+            await tool.ListAsync("archive", recurses: true, entry =>
+            {
+                if (entry.Bytes is not null) listed.Add(entry.Name);
+            }, default, prefix);
+            Assert.InRange(listed.Count - before, 1, 20);
+        }
+
+        Assert.Equal(files, listed);
+    }
+
+    [Fact]
     public async Task The_clusters_own_history_gives_the_same_paths_as_the_archived_files()
     {
         Write($"archive/main/15-1/0000000100000000/000000010000000000000001-{new string('0', 40)}.lz4", "WAL");
