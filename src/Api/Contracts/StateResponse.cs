@@ -36,9 +36,9 @@ public sealed record ProxyInfo(
     string Address,
     [Doc("The name that clients use.")] string Endpoint,
     [Doc("HAProxy's port for the primary.")] int Port,
-    [Doc("The port of PgBouncer, if the proxy has one.")] int? PoolerPort,
     [Doc("What the members find when they try the proxy: works, broken, never worked or unknown.")] string State,
-    [Doc("The members whose present addresses the proxy lacks.")] IReadOnlyList<string> MissingMembers);
+    [Doc("The members whose present addresses the proxy lacks.")] IReadOnlyList<string> MissingMembers,
+    [Doc("The port of PgBouncer, if the proxy has one.")] int? PoolerPort = null);
 
 /// <summary>The WAL positions of the leader and of the replication slots, in bytes.</summary>
 public sealed record LeaderStatusInfo(

@@ -47,8 +47,8 @@ internal static class StateDocument
         state.FailsafeTopology.ToDictionary(static entry => entry.Key.Value, static entry => entry.Value);
 
     private static ProxyInfo Proxy(ClusterState state, ProxyHost proxy) => new(
-        proxy.Address, proxy.Endpoint, proxy.Port, proxy.PoolerPort == 0 ? null : proxy.PoolerPort, PathConditions.StateOf(state, proxy),
-        [.. ProxyRules.MissingIn(state, proxy).Select(static name => name.Value)]);
+        proxy.Address, proxy.Endpoint, proxy.Port, PathConditions.StateOf(state, proxy),
+        [.. ProxyRules.MissingIn(state, proxy).Select(static name => name.Value)], proxy.PoolerPort == 0 ? null : proxy.PoolerPort);
 
     private static FailoverKey Failover(HandoverRequest request) => new(
         Kind: request.Kind == HandoverKind.Switchover ? "switchover" : "failover",

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
 using Json.Schema;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
@@ -17,6 +18,18 @@ namespace Patroni.Raft.UnitTests.Api;
 /// <summary>The handlers agree with the records and the schemas that the route table names.</summary>
 public sealed class ResponseContractTests
 {
+    [Fact]
+    public void A_key_that_is_left_out_when_null_is_not_required_by_the_reader()
+    {
+        JsonPropertyInfo[] keys = [.. typeof(StateResponse).Assembly.GetTypes()
+            .Where(static type => !type.ContainsGenericParameters && !type.IsByRefLike)
+            .Select(static type => ApiJsonContext.Default.GetTypeInfo(type)).SelectMany(static type => type?.Properties ?? [])];
+
+        Assert.Contains(keys, static key => key.DeclaringType == typeof(ProxyInfo));
+        Assert.Empty(keys.Where(static key => key is { IsRequired: true, IsGetNullable: true } && !ContractSchemas.WritesNull(key))
+            .Select(static key => $"{key.DeclaringType.Name}.{key.Name}"));
+    }
+
     [Fact]
     public async Task Every_response_matches_its_record_and_its_schema()
     {

@@ -83,7 +83,7 @@ public sealed class ConnectionStringsTests
     [Fact]
     public void A_broken_proxy_is_not_named_while_another_is_left()
     {
-        ProxyInfo[] verdicts = [new("p", "p", 5000, 6432, "broken", []), new("q", "q", 5000, 6432, "unknown", [])];
+        ProxyInfo[] verdicts = [new("p", "p", 5000, "broken", [], 6432), new("q", "q", 5000, "unknown", [], 6432)];
         Assert.Equal("q:6432", Servers(ConnectionStrings.Of(DsnVerb.WithBrokenProxiesLast(Cluster("p q"), verdicts), ClientUse.Pool)));
     }
 

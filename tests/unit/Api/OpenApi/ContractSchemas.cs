@@ -77,7 +77,7 @@ internal sealed class ContractSchemas
     private static DocAttribute Doc(JsonPropertyInfo key) =>
         key.AssociatedParameter?.AttributeProvider?.GetCustomAttributes(false).OfType<DocAttribute>().SingleOrDefault() ?? new();
 
-    private static bool WritesNull(JsonPropertyInfo key) =>
+    public static bool WritesNull(JsonPropertyInfo key) =>
         key.AttributeProvider!.GetCustomAttributes(false).Any(static one => one is JsonIgnoreAttribute { Condition: JsonIgnoreCondition.Never });
 
     private static JsonObject Plain(string type) => Object(("type", type));
