@@ -1,16 +1,31 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Patroni.Raft.Bench;
+using Patroni.Raft.Bench.Calls;
 using Patroni.Raft.Bench.Faults;
 using Patroni.Raft.Bench.Load;
+using Patroni.Raft.Bench.Repository;
 
 const string Usage = """
-    Usage: bench/run --only MODE [OPTIONS]
+    Usage: bench/run [--only MODE] [OPTIONS]
 
     Measures Patroni.Raft on this machine and prints a Markdown table. docs/benchmarks.md has the methods.
 
       --systems NAME,...          patroni (with etcd) and ours, in the modes that compare them (default: both).
                                   The mode switchover also has postgres, which is PostgreSQL alone
+
+    commands (the default): time, processor time and memory of every command and route, at two sizes
+      --sizes NAME=N,...          changes the usual size: databases, tables, roles, rules, files, wal, backups
+      --factor N                  how many times larger the second cluster is (default 10; 1 omits it)
+      --rows TEXT,...             only the rows that begin with one of these texts, with the rows on which they depend
+
+    archiving: how fast a backlog of WAL reaches an S3 mock
+      --segments N                size of the backlog (default 48)
+      --runs N                    measurements of each setup (default 3)
+
+    repository: what it costs the primary to read a large repository on an S3 mock
+      --segments N                archived WAL files (default 500000)
+      --backups N                 backups (default 100)
 
     lost-host: the outage when the primary's host stops answering
       --runs N                    clusters of each system (default 5)
@@ -73,7 +88,7 @@ using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Cancel)
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Cancel);
 try
 {
-    return await MeasureAsync(values.GetValueOrDefault("only", "")) ? 0 : 1;
+    return await MeasureAsync(values.GetValueOrDefault("only", "commands")) ? 0 : 1;
 }
 catch (OperationCanceledException) when (stop.IsCancellationRequested)
 {
@@ -97,6 +112,15 @@ async Task<bool> MeasureAsync(string mode)
     var idle = TimeSpan.FromSeconds(Number("idle-seconds", 60));
     switch (mode)
     {
+        case "commands":
+            return await new CallTable(workplace, Sizes.Usual.With(values.GetValueOrDefault("sizes")), Number("factor", 10))
+                .PrintAsync(values.GetValueOrDefault("rows")?.Split(','), stop.Token);
+        case "archiving":
+            await new ArchivingTable(workplace, Number("segments", 48), Number("runs", 3)).PrintAsync(stop.Token);
+            return true;
+        case "repository":
+            await new ReadingTable(workplace, Number("segments", 500_000), Number("backups", 100)).PrintAsync(stop.Token);
+            return true;
         case "lost-host":
             await new LostHostTable(workplace, Systems()).PrintAsync(Number("runs", 5), stop.Token);
             return true;

@@ -29,6 +29,8 @@ internal sealed class ProfileHosts : ICluster, IDisposable
 
     public IReadOnlyList<HarnessNode> Nodes => hosts;
 
+    public NodeNetwork Network => network;
+
     private string Mark => "PATRONI_RAFT_BENCH_CLUSTER=" + Root;
 
     /// <summary>Both systems get the same timing.</summary>

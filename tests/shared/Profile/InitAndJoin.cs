@@ -34,6 +34,7 @@ internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options)
         if (node == cluster.Nodes[0])
         {
             file.Merge(shared);
+            file.Merge(JsonNode.Parse(options.FirstNode)!);
             // The tests expect that every voter can take over, as with Patroni.
             file["bootstrap"]!["dcs"]!["synchronous_cross_site"] = "any";
             if (pooler is not null) file["pooler"] = PgBouncer.Section(pooler);

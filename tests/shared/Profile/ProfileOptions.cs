@@ -17,6 +17,9 @@ internal sealed record ProfileOptions
     /// <summary>JSON that is merged into the initial dynamic configuration.</summary>
     public string Dynamic { get; init; } = "{}";
 
+    /// <summary>JSON that is merged into the configuration file of the node that creates the cluster.</summary>
+    public string FirstNode { get; init; } = "{}";
+
     /// <summary>Starts a node with the given settings under another HA manager, without <c>init</c> and <c>join</c>.</summary>
     public Action<HarnessNode, JsonObject>? StartOtherManager { get; init; }
 }
