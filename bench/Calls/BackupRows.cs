@@ -33,7 +33,8 @@ internal static class BackupRows
         Task.FromResult(Directory.GetDirectories(Stanza(cluster), "*F").Length == 1)));
 
     private static Effect ListsAllBackups => static (cluster, output) =>
-        Task.FromResult(JsonNode.Parse(output)!["repository"]?["backups"]?.AsArray().Count > cluster.Sizes.Backups);
+        Task.FromResult(JsonNode.Parse(output)!["repository"]?["backups"]?.AsArray()
+            .DistinctBy(static backup => (string?)backup!["label"]).Count() > cluster.Sizes.Backups);
 
     private static Effect HasNewBackup(char type) => Holds(cluster => Task.FromResult(
         new FileInfo($"{Stanza(cluster)}/latest") is var latest && latest.LinkTarget?[^1] == type && latest.LastWriteTimeUtc > cluster.Began));

@@ -37,6 +37,7 @@ internal sealed class CallCluster(AgedProfile aged, Sizes sizes)
         Primary = await Profile.SettleAsync();
         (Placeholders["PRIMARY"], Placeholders["STANDBY"]) = (Primary.Name, Standby.Name);
         (Placeholders["REPOSITORY"], Placeholders["DIR"]) = (Profile.Archive.Repository, Path.Combine(aged.Hosts.Root, "written"));
+        Placeholders["ADDRESS"] = aged.Hosts.Network.ClientAddress;
         Placeholders["FILE"] = Path.Combine(aged.Hosts.Root, "written.tar.gz");
         Placeholders["TOMORROW"] = $"{DateTime.UtcNow.AddDays(1):s}Z";
     }

@@ -5,8 +5,6 @@ namespace Patroni.Raft.Bench.Calls;
 /// <summary>The calls that change the configuration or the roles. The rows of one scenario depend on each other.</summary>
 internal static class ChangingRows
 {
-    private const string ProxyAddress = "192.0.2.20";
-
     public static CallRow[][] Configuration { get; } =
     [
         [new("edit-config --force -p work_mem=5MB", HasWorkMemory("5MB")) { Routes = ["PATCH /config"] }],
@@ -46,11 +44,11 @@ internal static class ChangingRows
             },
         ],
         [
-            new($"proxy setup --address {ProxyAddress} --directory DIR", Holds(HasProxyFilesAsync)),
-            new("proxy list", Prints(ProxyAddress)),
+            new("proxy setup --pgbouncer --address ADDRESS --directory DIR", Holds(HasProxyFilesAsync)),
+            new("proxy list", Prints("ADDRESS")),
             new("proxy sessions", Prints("\n")),
             new("proxy update --directory DIR", Holds(HasProxyFilesAsync)),
-            new($"proxy remove {ProxyAddress}", Shows("/config", ProxyAddress, isPresent: false)),
+            new("proxy remove ADDRESS", Shows("/state", "missing_members", isPresent: false)),
         ],
         [new("tls enable", Holds(static cluster => cluster.Primary.SqlAsync<bool>("SELECT current_setting('ssl')::bool"))) { Routes = ["POST /raft/tls"] }],
         [new("tls rotate-ca", Holds(static async cluster => (await cluster.RunAsync("tls show")).Split("BEGIN CERTIFICATE").Length == 3))],

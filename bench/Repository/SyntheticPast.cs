@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 
 namespace Patroni.Raft.Bench.Repository;
@@ -11,6 +13,9 @@ internal sealed class SyntheticPast(int segments, int backups)
     private const int SegmentsPerTimeline = 2500, SegmentsPerDirectory = 256, SecondsPerSegment = 10;
     private const long SegmentBytes = 1 << 24;
     private const string Current = "backup:current";
+
+    /// <summary>pgBackRest rejects an escaped plus sign, and then silently reads the copy of the file.</summary>
+    private static readonly JsonSerializerOptions Unescaped = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
     private readonly DateTimeOffset began = DateTimeOffset.FromUnixTimeSeconds(
         DateTimeOffset.UtcNow.ToUnixTimeSeconds() - ((segments + 100L) * SecondsPerSegment));
 
@@ -40,9 +45,12 @@ internal sealed class SyntheticPast(int segments, int backups)
     public void Store(string repository)
     {
         string archive = Directory.GetDirectories($"{repository}/archive/{ProductionProfile.Scope}").Single();
+        // The past also stands in for the cluster's WAL from before this repository.
+        string first = Directory.GetFiles(archive, "*.lz4", SearchOption.AllDirectories).Min(static file => Path.GetFileName(file))!;
+        int end = (Convert.ToInt32(first[8..16], 16) * SegmentsPerDirectory) + Convert.ToInt32(first[16..24], 16);
         // The primary reads the repository at any time, and must not cache a directory that is half written.
         string staging = $"{repository}.staging";
-        Parallel.For(1, segments + 1, number =>
+        Parallel.For(1, end, number =>
         {
             string name = NameOf(number), directory = Directory.CreateDirectory($"{staging}/{name[..16]}").FullName;
             using var file = File.OpenHandle($"{directory}/{name}-{new string('0', 40)}.lz4", FileMode.Create, FileAccess.Write);
@@ -75,7 +83,7 @@ internal sealed class SyntheticPast(int segments, int backups)
             (backup["backup-archive-start"], backup["backup-archive-stop"]) = (NameOf(number), NameOf(number));
             (backup["backup-lsn-start"], backup["backup-lsn-stop"]) = (Position(number, 512), Position(number, 1024));
             (backup["backup-timestamp-start"], backup["backup-timestamp-stop"]) = (time.ToUnixTimeSeconds(), time.ToUnixTimeSeconds());
-            sections[Current][label] = backup.ToJsonString();
+            sections[Current][label] = backup.ToJsonString(Unescaped);
             Shell.Run("cp", "-al", $"{stanza}/{real}", $"{stanza}/{label}");
         }
 
