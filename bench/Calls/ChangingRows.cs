@@ -44,7 +44,7 @@ internal static class ChangingRows
             },
         ],
         [
-            new("proxy setup --pgbouncer --address ADDRESS --directory DIR", Holds(HasProxyFilesAsync)),
+            new("proxy setup --address ADDRESS --directory DIR", Holds(HasProxyFilesAsync)),
             new("proxy list", Prints("ADDRESS")),
             new("proxy sessions", Prints("\n")),
             new("proxy update --directory DIR", Holds(HasProxyFilesAsync)),
