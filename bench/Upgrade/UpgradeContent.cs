@@ -10,7 +10,7 @@ internal sealed record UpgradeContent(int Databases, int Relations, int Megabyte
     public static UpgradeContent Parse(string text) => text.Split(':') is [var first, var second, var third]
         && int.TryParse(first, out var databases) && int.TryParse(second, out var relations) && int.TryParse(third, out var megabytes)
             ? new(databases, relations, megabytes)
-            : throw new InvalidOperationException($"'{text}' is not DATABASES:RELATIONS:MEGABYTES, such as 50:0:0.");
+            : throw new ArgumentException($"'{text}' is not DATABASES:RELATIONS:MEGABYTES, such as 50:0:0.");
 
     /// <summary>Each statement must run in a transaction of its own.</summary>
     public IEnumerable<string> Statements() =>

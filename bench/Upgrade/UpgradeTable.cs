@@ -59,7 +59,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         {
             await profile.StartAsync();
             var primary = await FillAsync(profile, content);
-            options.Network!.Limit(profile.Nodes.ToList().IndexOf(primary) + 1, megabits);
+            hosts.Network.Limit(profile.Nodes.ToList().IndexOf(primary) + 1, megabits);
 
             var (since, failed) = (Stopwatch.GetTimestamp(), profile.Writer.Failed);
             var printed = await new InitAndJoin(hosts, options).RunAsync(primary,
