@@ -49,8 +49,8 @@ public sealed record AbsenceTracker(long SinceMs)
 
     /// <summary>
     /// Whether the member is starting or about to start, after a clean stop that its agent has outlived. After a restart,
-    /// a running standby counts too, because it connects only when it has replayed the WAL that it has. In a major
-    /// upgrade, the last report can be from before the standby's shutdown.
+    /// a running standby counts too, because it connects only when it has replayed the WAL that it has. A major
+    /// upgrade restarts all members.
     /// </summary>
     internal bool IsReturning(ClusterState state, Member member, long nowMs) =>
         (IsAfterStart || IsRestart) && member.Presence == MemberPresence.Alive
@@ -59,9 +59,12 @@ public sealed record AbsenceTracker(long SinceMs)
         && member.Report.State switch
         {
             PostgresState.Stopping or PostgresState.Stopped or PostgresState.Starting or PostgresState.Restarting => true,
-            PostgresState.Running => IsRestart || member.Report.Role == PostgresRole.Primary || HasOldVersion(state, member),
+            PostgresState.Running => IsRestart || member.Report.Role == PostgresRole.Primary || IsUpgradeStart(state),
             _ => false,
         };
+
+    private static bool IsUpgradeStart(ClusterState state) =>
+        state.Upgrade is { } upgrade && state.Operation?.Id == upgrade.Id && state.Lineage.Length <= 1;
 
     private static bool HasOldVersion(ClusterState state, Member member) =>
         member.Report.SystemIdentifier == state.Upgrade?.OtherSystem;

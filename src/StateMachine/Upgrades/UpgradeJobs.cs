@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -39,6 +40,9 @@ internal static class UpgradeJobs
         if (own.Stage != UpgradeStage.None && !IsWanted(state, own.Id)) return UntilDone(UpgradeJob.Discard, own.Id);
         if (state.Leadership is not Led) return null;
         long upgrade = state.Upgrade?.Id ?? own.Id;
+        // Commits wait for the first standby, which would have to receive the WAL of these jobs first.
+        if (own is { Running: null, HasOldData: true } && state.Operation?.Id == upgrade
+            && view.NowMs - view.Memory.Sync.Absence?.SinceMs < OnlyStandby.ReturnMs) return null;
         // Neither job is interrupted for the other.
         if (own.Running?.Job == UpgradeJob.Analyze && task == TaskKind.Analyze) return own.Running;
         return (own.AwaitsHook && MayRunHook(view) ? UntilDone(UpgradeJob.Hook, upgrade) : null)
