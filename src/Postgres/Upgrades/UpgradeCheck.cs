@@ -131,6 +131,8 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         await tool.CheckAsync(cluster.InstallUser, cancellation);
         if (!Rehearses) return;
         await new SchemaRehearsal(layout, tool, cluster, to).RunAsync(cancellation);
+        // The primary and then a standby must flush the new catalogs. The rehearsal has written about as much, with its WAL.
+        layout.SyncStaged();
         // The upgrade also starts and stops servers, links the files and sends the manifest. The figures come from bench/.
         double seconds = 3 + ((BootClock.NowMs - beganMs) / 1000.0);
         findings.Insert(0, string.Create(CultureInfo.InvariantCulture,
