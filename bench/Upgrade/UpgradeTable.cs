@@ -18,8 +18,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         var to = VersionNumber().Match(await Shell.MustAsync(Path.Combine(newPrograms, "postgres"), ["--version"])).Value;
         foreach (var content in Enumerable.Range(0, repetitions).SelectMany(_ => contents))
         {
-            var bare = await new BareUpgrade(workplace.PostgresBin, newPrograms).MeasureAsync(content).WaitAsync(cancellation);
-            runs.Add(await MeasureAsync(content, to, bare, cancellation));
+            runs.Add(await MeasureAsync(content, to, cancellation));
             Console.Error.WriteLine($"{DateTime.Now:HH:mm:ss.fff} {runs[^1]}");
         }
 
@@ -41,7 +40,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         return !runs.Exists(static run => run.HasFailed);
     }
 
-    private async Task<Run> MeasureAsync(UpgradeContent content, string to, TimeSpan bare, CancellationToken cancellation)
+    private async Task<Run> MeasureAsync(UpgradeContent content, string to, CancellationToken cancellation)
     {
         using var hosts = new ProfileHosts(workplace);
         var options = hosts.OptionsFor(SystemUnderTest.PatroniRaft, Timing.PatroniLowest);
@@ -58,6 +57,8 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         async Task<Run> UpgradeAsync()
         {
             await profile.StartAsync();
+            // The cluster, its proxies and its clients share the processors with both upgrades.
+            var bare = await new BareUpgrade(workplace.PostgresBin, newPrograms).MeasureAsync(content);
             var primary = await FillAsync(profile, content);
             hosts.Network.Limit(profile.Nodes.ToList().IndexOf(primary) + 1, megabits);
 
