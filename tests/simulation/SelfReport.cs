@@ -6,10 +6,16 @@ namespace Patroni.Raft.Simulation;
 /// <summary>What only the driver knows of its node's report: places, tags, positions. The core adds the rest.</summary>
 internal sealed class SelfReport(World world, SimNode node)
 {
+    private (int Life, StandbyServer Answer)? last;
+
     public MemberReport Now()
     {
         PgModel pg = node.Pg;
         ServerView server = pg.Server(0);
+        // A standby that cannot be queried reports its last answer.
+        if (server is StandbyServer answer) last = (pg.Life, answer);
+        else if (server is PrimaryServer) last = null;
+        else if (server is ServerUnresponsive or ServerRefusing && last?.Life == pg.Life) server = last.Value.Answer;
         return new()
         {
             ApiUrl = node.Name.Value,

@@ -294,9 +294,10 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     {
         startingSinceMs = unresponsiveSinceMs = 0;
         directory.Runs(view.Role == PostgresRole.Replica);
-        InstanceStatus? last = answered is { } known && known.Postmaster == instance.Controller.Current ? known.Status : null;
-        return new(actionNumber, began, directory.Data!, view, null, directory.Control, null) { Last = last };
+        return new(actionNumber, began, directory.Data!, view, null, directory.Control, null) { Last = LastAnswer };
     }
+
+    private InstanceStatus? LastAnswer => answered is { } known && known.Postmaster == instance.Controller.Current ? known.Status : null;
 
     private Observation NotAnswering(long actionNumber, long began, Postmaster postmaster, StatusResult result)
     {
@@ -305,7 +306,9 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         {
             if (unresponsiveSinceMs == 0) unresponsiveSinceMs = now;
             var view = new ServerUnresponsive(unresponsiveSinceMs) { LockedBy = unresponsive.LockedBy };
-            return new(actionNumber, began, directory.Data!, view, null, directory.Control, null);
+            // A standby's control file keeps an earlier timeline until the next restartpoint.
+            InstanceStatus? last = LastAnswer is { InRecovery: true } ? LastAnswer : null;
+            return new(actionNumber, began, directory.Data!, view, null, directory.Control, null) { Last = last };
         }
         // The time of another postmaster, one that was shutting down, does not count.
         if (startingSinceMs == 0 || startingPostmaster != postmaster) startingSinceMs = now;

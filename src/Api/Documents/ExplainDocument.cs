@@ -17,6 +17,7 @@ namespace Patroni.Raft.Api.Documents;
 /// </summary>
 internal sealed class ExplainDocument(INode node)
 {
+    private const long LeastSilenceMs = 3_000;
     private Told told = new([], []);
 
     public ExplainResponse Build(StatusView view, Trend trend, DateTimeOffset time, long limit, bool withRequests)
@@ -119,7 +120,8 @@ internal sealed class ExplainDocument(INode node)
     private ImmutableArray<VoterHealth> Voters(StatusView view)
     {
         if (view.Snapshot.Raft.LeaderAddress.Length > 0) return [];
-        long limitMs = view.State.Settings.TtlMs;
+        // Without a Raft leader, the voters ask each other for votes far more often.
+        long limitMs = Math.Max(LeastSilenceMs, view.State.Settings.TtlMs / 3);
         return [.. node.RaftMembers.Select(member =>
             new VoterHealth(member.Name.Length > 0 ? member.Name : member.Address, member.LastSeenMs <= limitMs, false))];
     }

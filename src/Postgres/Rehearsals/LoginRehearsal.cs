@@ -74,7 +74,7 @@ public static class LoginRehearsal
                 "close connections, or raise max_connections, max_wal_senders or the CONNECTION LIMIT",
             PostgresException => "read the PostgreSQL log of that server",
             _ when target is null => "check the load and the log of PostgreSQL",
-            _ => $"check the firewall between the members, and postgresql.connect_address and the load of {target}",
+            _ => $"if PostgreSQL runs on {target}, check its load, its postgresql.connect_address and the firewall between the members",
         };
         return RehearsalFailure.NotChecked(code, $"{subject} could not be checked ({ErrorText.Of(error)}); {nextStep}", target);
     }

@@ -37,7 +37,8 @@ public static class ClusterConditions
     public static ImmutableArray<Condition> Of(ClusterState state, ConditionInputs inputs)
     {
         ImmutableArray<Condition> found = Find(state, inputs);
-        bool lacksMember = state.Members.Values.Any(static member => member.Presence == MemberPresence.Silent);
+        // Without a quorum, no member is recorded as absent.
+        bool lacksMember = inputs.IsOutdated || state.Members.Values.Any(static member => member.Presence == MemberPresence.Silent);
         return [.. found.Select(condition => condition with { HiddenBy = CauseOf(condition, found, lacksMember) })];
     }
 

@@ -18,10 +18,14 @@ public static class Succession
     /// <param name="leaseAgeMs">Time since the last renewal on one node's monotonic clock, so that a wrong wall clock causes no false alarm.</param>
     public static ExpectedFailover? Of(ClusterState state, long? leaseAgeMs)
     {
-        if (state.Leadership is not Led { Lease: { Unbounded: false } lease } || leaseAgeMs is not { } age
-            || age <= state.Settings.RenewalIntervalMs + Math.Min(state.Settings.RetryTimeoutMs, LongestDelayMs)) return null;
+        if (state.Leadership is not Led { Lease: { Unbounded: false } lease } || leaseAgeMs is not { } age || !IsOverdue(state, age))
+            return null;
         return new(Takeover.Assess(state, TakeoverPurpose.AutomaticFailover).Best(), Math.Max(0, lease.TtlMs - age));
     }
+
+    /// <summary>Whether a working leader would have renewed a lease of that age.</summary>
+    internal static bool IsOverdue(ClusterState state, long? leaseAgeMs) =>
+        leaseAgeMs > state.Settings.RenewalIntervalMs + Math.Min(state.Settings.RetryTimeoutMs, LongestDelayMs);
 
     /// <summary>The problem of a leader that has stopped renewing its lease, and whose last report may be untrue; null otherwise.</summary>
     /// <param name="state">The replicated state.</param>

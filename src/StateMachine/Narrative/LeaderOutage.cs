@@ -12,7 +12,7 @@ namespace Patroni.Raft.StateMachine.Narrative;
 internal sealed record LeaderOutage(string Headline, string Outlook = "")
 {
     /// <summary>The outage of a promoted leader, or null if the leader serves.</summary>
-    public static LeaderOutage? Of(ClusterState state, ImmutableArray<Condition> conditions)
+    public static LeaderOutage? Of(ClusterState state, ImmutableArray<Condition> conditions, long? leaseAgeMs)
     {
         NodeName leader = state.Leader!.Value;
         string stopped = state.IsStandbyCluster ? "" : "writes have stopped: ";
@@ -24,6 +24,9 @@ internal sealed record LeaderOutage(string Headline, string Outlook = "")
                 "The cluster waits until an operator keeps or undoes the restore.");
         }
         if (Holder(state) is not { Presence: MemberPresence.Alive, Report: var report }) return WhenAbsent(state, leader, stopped);
+        // The last report counts for a whole ttl, and this lease does not expire.
+        if (Succession.IsOverdue(state, leaseAgeMs))
+            return new($"the leader {leader} has not renewed its lease for {leaseAgeMs / 1000} s, and may be down");
         if (report.State != PostgresState.Running)
         {
             return new($"{stopped}the PostgreSQL state on the leader {leader} is '{EventSentences.Words(report.State.ToString())}'",

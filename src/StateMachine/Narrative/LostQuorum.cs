@@ -25,6 +25,9 @@ public static class LostQuorum
                 + "could be asked. Run this command on a voter", reasons);
         }
         string writes = Writes(state, leaseAgeMs, mayBeFailsafe, mayBeCutOff: voters.Length - answering >= needed);
+        if (state is { Lease: { Unbounded: true, Holder: var holder }, Settings.ClusterStopped: false, IsStandbyCluster: false }
+            && voters.Any(voter => voter is { Answers: false, NotChecked: null } && voter.Name == holder.Value))
+            writes += $". {holder} is unreachable, so writes have stopped unless its PostgreSQL still runs";
         if (answering >= needed)
         {
             return new(SituationKind.NoQuorum, $"there is no Raft leader, although {answering} of {voters.Length} voters are reachable. "

@@ -58,7 +58,7 @@ public static class NextSteps
         if (state.Restored is null)
         {
             if (state.Vacancy is not { } vacancy) return WhileLed(state);
-            if (state.Settings.Pause) return [new(NextStepKind.Resume, null, "allow an automatic failover", "")];
+            if (state.Settings.Pause) return [new(NextStepKind.Resume, null, "allow an automatic failover", ""), .. Replacements(state)];
             if (!HasNoWinner(state, vacancy)) return [];
         }
         return
@@ -77,8 +77,8 @@ public static class NextSteps
         // Without a pause, the election follows at once.
         if (lost is not null && !state.Settings.Pause)
         {
-            const string Loss = "commits that no replica has received are lost";
-            return [new(NextStepKind.ExpireLease, lost, "start a leader election", Loss) { Revokes = lost }];
+            string loss = state.Sync.Leader is null ? "commits that no replica has received are lost" : "";
+            return [new(NextStepKind.ExpireLease, lost, "start a leader election", loss) { Revokes = lost }];
         }
         // A request makes the running replicas answer, so their reports stand in for the answers that are missing.
         Vacancy vacancy = Takeover.ExpectedVacancy(state);
@@ -148,8 +148,19 @@ public static class NextSteps
                 "the commits that the restore removed return, and all commits since the restore are lost");
         }
         string purpose = state.Restored is { } restored ? $"undo the restore and set the data of {restored.Name} aside" : $"promote {stand.Node}";
-        return new(kind.Value, stand.Node, purpose, LossOf(state, stand));
+        // In synchronous mode, only a member with every acknowledged commit wins without consent.
+        if (kind == NextStepKind.Failover && state is { Sync.Leader: not null, Restored: null, IsStandbyCluster: false })
+            return new(kind.Value, stand.Node, purpose, "");
+        string patience = state.Restored is null && Starting(state) is { } starting
+            ? $"; {starting.Name} is starting and may make this step unnecessary, so wait for it if you can"
+            : "";
+        return new(kind.Value, stand.Node, purpose, LossOf(state, stand) + patience);
     }
+
+    /// <summary>A member that may still answer in the open election, or null.</summary>
+    internal static Member? Starting(ClusterState state) => state.Members.Values.FirstOrDefault(member =>
+        state.Vacancy?.Declines.ContainsKey(member.Name) == false && !state.IsNonVoter(member.Name)
+        && member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Starting });
 
     private static bool Wins(ClusterState state, Stand stand, bool acceptsDataLoss)
     {

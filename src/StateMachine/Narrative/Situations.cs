@@ -54,7 +54,7 @@ public static class Situations
         var situation = new Situation(kind, text, reasons.ToImmutable()) { Failover = failover, NextSteps = steps.IsEmpty ? null : steps };
         if (state.Leadership is Vacant or Elected && !state.IsStandbyCluster) return situation with { Outlook = "Writes have stopped." };
         if (state.Leadership is not Led || failover is not null) return situation;
-        return LeaderOutage.Of(state, conditions) is { } outage
+        return LeaderOutage.Of(state, conditions, leaseAgeMs) is { } outage
             ? situation with { Headline = outage.Headline, Outlook = outage.Outlook }
             : FailoverOutlook.AddTo(situation, state, conditions, inputs.EarlierLeaderLsn);
     }
@@ -156,7 +156,7 @@ public static class Situations
     private static (SituationKind, string) WhenVacant(
         ClusterState state, Vacancy vacancy, ImmutableArray<EventRecord> events, long unixNowMs, ImmutableArray<string>.Builder reasons)
     {
-        string headline = $"the cluster has no leader{For(SinceMs(events, vacancy.Id.Index), unixNowMs)}: {vacancy.Detail}";
+        string headline = $"the cluster has no leader{For(LostMs(events, vacancy), unixNowMs)}: {vacancy.Detail}";
         if (vacancy.Candidate is { } only) reasons.Add($"the first round of the election is reserved for {only}");
         foreach (Stand stand in vacancy.Stands.Values)
             reasons.Add(
@@ -182,8 +182,7 @@ public static class Situations
         }
         if (NextSteps.HasNoWinner(state, vacancy))
         {
-            Member? starting = state.Members.Values.FirstOrDefault(member => !vacancy.Declines.ContainsKey(member.Name)
-                && member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Starting } && !state.IsNonVoter(member.Name));
+            Member? starting = NextSteps.Starting(state);
             reasons.Add(state.Restored is not null ? "the cluster waits until an operator keeps or undoes the restore"
                 : starting is not null ? $"no candidate is eligible yet. {starting.Name} is starting and may have the newest data, so wait for it if you can"
                 : state.Members.Values.Any(static member => member is { Presence: MemberPresence.Alive, Report.DiskTrouble.Length: > 0 })
@@ -245,11 +244,16 @@ public static class Situations
         return (SituationKind.Uninitialized, "there is no PostgreSQL cluster yet");
     }
 
-    private static long? SinceMs(ImmutableArray<EventRecord> events, long index)
+    private static long? SinceMs(ImmutableArray<EventRecord> events, long index) =>
+        events.FirstOrDefault(record => record.Index == index)?.UnixMs;
+
+    /// <summary>A vacancy can open long after the loss of the primary, as after a pause or without a quorum.</summary>
+    private static long? LostMs(ImmutableArray<EventRecord> events, Vacancy vacancy)
     {
-        foreach (EventRecord record in events)
-            if (record.Index == index) return record.UnixMs;
-        return null;
+        VacancyOpened? opened = events.Select(static record => record.Event).OfType<VacancyOpened>()
+            .LastOrDefault(one => one.Vacancy == vacancy.Id);
+        long? renewedMs = opened is { Reason: VacancyReason.LeaseExpired, LastRenewalUnixMs: > 0 } ? opened.LastRenewalUnixMs : null;
+        return new[] { SinceMs(events, vacancy.Id.Index), renewedMs, opened?.Outage?.ServedUnixMs }.Min();
     }
 
     private static string For(long? sinceMs, long unixNowMs) =>

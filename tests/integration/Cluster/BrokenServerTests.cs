@@ -124,6 +124,25 @@ public sealed class BrokenServerTests
         Assert.Equal(epoch, await cluster.EpochAsync());
     });
 
+    /// <summary>After a switchover, the standby's control file has the former timeline until its next restartpoint.</summary>
+    [Fact]
+    public Task Standby_with_a_locked_catalog_keeps_its_timeline_and_stays_the_successor() => RunAsync(async (cluster, _, _) =>
+    {
+        (TestNode standby, TestNode primary) = await cluster.SwitchOverAsync();
+        await Wait.UntilAsync("a synchronous standby", () => standby.PassesAsync("/sync"));
+        await using var holder = new NpgsqlConnection(primary.ConnectionString());
+        await holder.OpenAsync();
+        await using var take = new NpgsqlCommand("BEGIN; LOCK pg_authid; SELECT pg_switch_wal()", holder);
+        await take.ExecuteNonQueryAsync();
+
+        JsonNode report = await Wait.ForAsync("the standby to report its silence", async () =>
+            (await primary.GetAsync("/state")).Json?["members"]?[standby.Name]?["raft"]?["report"] is { } last
+            && last.ToJsonString().Contains("follow.unresponsive", StringComparison.Ordinal) ? last : null);
+        Assert.Equal((await primary.GetAsync("/state")).Json!["members"]![primary.Name]!["raft"]!["report"]!["timeline"]!.ToString(),
+            report["timeline"]!.ToString());
+        Assert.Equal(standby.Name, (string?)(await primary.GetAsync("/explain")).Json!["successor"]);
+    });
+
     private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario, ClusterOptions? options = null, int stallSeconds = 3) =>
         TestCluster.RunAsync(options ?? TwoCopies, async cluster =>
     {

@@ -77,9 +77,52 @@ public sealed class SituationTests
         Assert.Equal<NextStep>(Now.NextSteps!.Value, Offer.Choices);
         Assert.Equal([(NextStepKind.FailoverWithDataLoss, B, A), (NextStepKind.Failover, C, A)],
             Offer.Choices.Select(static step => (step.Kind, step.Member!.Value, step.Revokes!.Value)));
+        Assert.Equal([true, false], Offer.Choices.Select(static step => step.Loss.Length > 0));
 
         cluster.Accept(new PatchConfig("""{"pause":null}""", 0));
         Assert.Equal("patroni-raft raft expire a", Assert.Single(Now.NextSteps!.Value).Command);
+    }
+
+    [Fact]
+    public void Revoked_lease_of_a_pause_is_followed_by_the_failover()
+    {
+        PauseAndLoseAgent();
+        cluster.Accept(new ExpireLeader(cluster.Lease.Epoch, cluster.Lease.LastRenewalIndex, Force: true));
+        Assert.Equal([NextStepKind.Resume, NextStepKind.Failover, NextStepKind.Failover], Now.NextSteps!.Value.Select(static step => step.Kind));
+    }
+
+    [Fact]
+    public void Leader_of_a_pause_is_in_doubt_as_soon_as_its_renewals_end()
+    {
+        cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
+        cluster.Renew(1000, unbounded: true);
+        Assert.Equal(ClusterHealth.Degraded, Situations.Of(cluster.State, [], [], cluster.NowMs, leaseAgeMs: 1_000).Health);
+        Assert.Equal(ClusterHealth.Critical, Situations.Of(cluster.State, [], [], cluster.NowMs, leaseAgeMs: 8_000).Health);
+    }
+
+    [Fact]
+    public void Unreachable_leader_of_a_pause_has_stopped_the_writes_also_without_a_quorum()
+    {
+        PauseAndLoseAgent();
+        Assert.Contains("writes have stopped", Situations.Of(cluster.State, [], OnlyC, cluster.NowMs, 60_000).Headline);
+    }
+
+    [Fact]
+    public void Time_without_a_leader_counts_from_the_last_renewal()
+    {
+        cluster.Renew(1000);
+        cluster.ClockMs += 80_000;
+        cluster.Expire();
+        Assert.Contains("(for 80", Situations.Of(cluster.State, cluster.State.Events, [], cluster.NowMs).Headline);
+    }
+
+    [Fact]
+    public void Lossy_step_advises_to_wait_for_a_starting_member()
+    {
+        cluster.Accept(cluster.Sync(0, "b"));
+        cluster.Expire();
+        Report(B, static report => report with { State = PostgresState.Starting });
+        Assert.Contains("b is starting", Offer.Choices.Single(static step => step.Member == C).Loss);
     }
 
     [Fact]

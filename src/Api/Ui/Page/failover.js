@@ -32,7 +32,7 @@ function failover() {
   };
   const options = el('div', { change }, choices.map(step => el('p', null, el('label', null,
     el('input', { type: 'radio', name: 'candidate', value: step.member }),
-    ` ${step.purpose[0].toUpperCase()}${step.purpose.slice(1)}: ${step.loss}.`))));
+    ` ${step.purpose[0].toUpperCase()}${step.purpose.slice(1)}: ${step.loss || 'no acknowledged commit is lost'}.`))));
   openDialog('Failover', situation,
     ...(now.undone_restores ?? []).map(one => el('p.notice.warn', null, `Warning: ${one.message}`)),
     options, refused, loss.row, stopped.row,

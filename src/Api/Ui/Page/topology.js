@@ -9,7 +9,10 @@ function upstreamOf(member, { cluster, explain }) {
   return cluster.members.find(other => name ? other.name === name : isLeader(other));
 }
 
-const nobody = { vacant: 'A leader election is in progress.', initializing: 'The cluster is being created.', uninitialized: 'There is no cluster yet.' };
+const nobody = {
+  NoQuorum: 'The Raft group has no quorum.', Paused: 'The cluster is paused, so no leader is elected.',
+  vacant: 'A leader election is in progress.', initializing: 'The cluster is being created.', uninitialized: 'There is no cluster yet.',
+};
 const silence = {
   true: 'The agent responds to this browser, but is not reporting to the cluster. Check the network between the nodes, and the agent log.',
   false: 'Neither the cluster nor this browser can reach the agent. Check the host, the agent and the network.',
@@ -38,7 +41,7 @@ function showTopology(seen) {
       silent: isSilent(member, seen),
     }));
   }
-  if (!members.some(isLeader)) columns[0].push(el('div.node.nobody', { 'data-key': ' nobody' }, el('strong', null, 'No primary'), el('p', null, explain.now.kind === 'NoQuorum' ? 'The Raft group has no quorum.' : nobody[state.lifecycle.phase] ?? state.lifecycle.phase)));
+  if (!members.some(isLeader)) columns[0].push(el('div.node.nobody', { 'data-key': ' nobody' }, el('strong', null, 'No primary'), el('p', null, nobody[explain.now.kind] ?? nobody[state.lifecycle.phase] ?? state.lifecycle.phase)));
   for (const [name, peer] of Object.entries(state.peers))
     if (peer.kind === 'witness') columns[0].push(el('div.node.witness', { 'data-key': name }, el('strong', null, name), el('p', null, 'witness: votes, has no data')));
   show(byId('columns'), columns.filter(column => column.length).map((column, i) => el('div.column', { 'data-depth': i }, column)));
@@ -131,7 +134,7 @@ function showQuorum(seen) {
   const { voters, needed, up, spare, lost } = quorumOf(seen), limit = seen.explain.failover_limit;
   show(byId('quorum'),
     el(`div.votes${lost ? '.bad' : spare === 0 || up < voters.length ? '.warn' : ''}`, { role: 'img', 'aria-label': `${up} of ${voters.length} voters report, ${needed} are needed` },
-      voters.map((voter, i) => [el(`span${voter.up && !lost ? '.up' : ''}`, { title: `${voter.name} ${voter.up ? 'reports' : 'is absent'}` }, voter.name), i + 1 === needed && el('i')])),
+      voters.map((voter, i) => [el(`span${voter.up ? '.up' : ''}`, { title: `${voter.name} ${voter.up ? 'reports' : 'is absent'}` }, voter.name), i + 1 === needed && el('i')])),
     el('p', null, el('strong', null, lost ? 'No quorum: no failover is possible.' : spare > 0 ? `The quorum survives ${spare} more ${spare > 1 ? 'failures' : 'failure'}.` : 'One more failure loses the quorum.'),
       el('span.dim', null, ` ${up} of ${voters.length} reporting, ${needed} needed`)),
     !lost && !!limit && limit.failures < spare && el('p', null,

@@ -21,7 +21,7 @@ function showTrend({ state }, age = 0) {
   const rate = last && rates.at(-1)?.at === last.unix_ms ? `${bytes(rates.at(-1).value)}/s` : 'unknown';
   show(byId('trend'),
     chart('Replication lag (replay)', end, names.map(name => ({ colour: colour(name), points: samples.filter(sample => Object.hasOwn(sample.lag, name)).map(sample => ({ at: sample.unix_ms, value: sample.lag[name] })) })), bytes,
-      names.map(name => el(`span.key.${colour(name)}`, null, `${name} ${last && Object.hasOwn(last.lag, name) ? bytes(last.lag[name]) : 'unknown'}`))),
+      names.filter(name => name !== state.leader).map(name => el(`span.key.${colour(name)}`, null, `${name} ${last && Object.hasOwn(last.lag, name) ? bytes(last.lag[name]) : 'unknown'}`))),
     chart('WAL written', end, [{ colour: 'k0', points: rates }], value => bytes(value) + '/s', [el('span.key.k0', null, rate)]));
 }
 
