@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Ui;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Endpoints;
 
@@ -20,12 +21,13 @@ internal static class ConsoleEndpoints
     public static Task Open(HttpContext context, ApiContext api)
     {
         IHeaderDictionary headers = context.Response.Headers;
-        headers.ContentSecurityPolicy = Page.PolicyFor(api.View.State, context.Request.IsHttps);
+        ClusterState state = api.View.State;
+        headers.ContentSecurityPolicy = Page.PolicyFor(state, context.Request.IsHttps);
         headers.XContentTypeOptions = "nosniff";
         headers["Referrer-Policy"] = "no-referrer";
         headers["Cross-Origin-Opener-Policy"] = "same-origin";
         // The policy names the nodes of now.
         headers.CacheControl = "no-store";
-        return Reply.Bytes(context, 200, "text/html; charset=utf-8", Page.Document);
+        return Reply.Bytes(context, 200, "text/html; charset=utf-8", Page.DocumentFor(state));
     }
 }

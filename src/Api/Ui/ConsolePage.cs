@@ -15,17 +15,19 @@ internal sealed class ConsolePage
         ["dom", "nodes", "topology", "trend", "stories", "events", "dialogs", "failover", "settings", "main"];
 
     private readonly string policy;
+    private readonly byte[] document, documentWithoutPeers;
 
     private ConsolePage(string html, string style, string script)
     {
-        Document = Encoding.UTF8.GetBytes(
-            html.Replace("/*style*/", style, StringComparison.Ordinal).Replace("/*script*/", script, StringComparison.Ordinal));
+        string text = html.Replace("/*style*/", style, StringComparison.Ordinal).Replace("/*script*/", script, StringComparison.Ordinal);
+        document = Encoding.UTF8.GetBytes(text);
+        documentWithoutPeers = Encoding.UTF8.GetBytes(text.Replace("<html ", "<html data-alone ", StringComparison.Ordinal));
         policy = $"default-src 'none'; script-src '{Hash(script)}'; style-src '{Hash(style)}'; img-src data:; base-uri 'none'; form-action 'none'; "
             + "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'";
     }
 
-    /// <summary>The document; it holds nothing about the cluster.</summary>
-    public byte[] Document { get; }
+    /// <summary>The document. It tells the script if its policy admits no other node, as on an agent that has just started.</summary>
+    public byte[] DocumentFor(ClusterState state) => state.Peers.IsEmpty ? documentWithoutPeers : document;
 
     /// <summary>Reads the program's resources.</summary>
     public static ConsolePage Read() =>

@@ -23,6 +23,27 @@ public sealed class OutageConsoleTests
         Assert.DoesNotContain(browser.Errors, static error => (string?)JsonNode.Parse(error)!["category"] != "cors");
     });
 
+    [Fact]
+    public Task Page_of_an_agent_that_knew_no_members_goes_on_after_that_agent_dies() => TestCluster.RunAsync(new(), async cluster =>
+    {
+        TestNode first = cluster.Nodes[0];
+        foreach (TestNode node in cluster.Nodes) node.Crash();
+        first.Start();
+        await Wait.UntilAsync("the console", () => first.PassesAsync("/ui/"));
+        Assert.Empty((await first.GetAsync("/state")).Json!["peers"]!.AsObject());
+        await using Browser browser = await Browser.StartAsync();
+        await browser.OpenAsync(first.ApiUrl + "/ui/");
+        Task AsksAsync(string path, IEnumerable<TestNode> nodes) => Wait.UntilAsync($"a request for {path}", () =>
+            nodes.Any(node => browser.Requests.Contains(node.ApiUrl + path)));
+        await AsksAsync("/state", [first]);
+
+        cluster.StartAll();
+        await AsksAsync("/liveness", cluster.Nodes.Skip(1));
+        first.Crash();
+        await AsksAsync("/state", cluster.Nodes.Skip(1));
+        Assert.DoesNotContain(browser.Errors, static error => (string?)JsonNode.Parse(error)!["source"] == "security");
+    });
+
     private static async Task RestartReplicaWithLowerLimitAsync(
         TestCluster cluster, Browser browser, TestNode primary, TestNode replica)
     {

@@ -64,6 +64,12 @@ const apiOf = peer => peer.api_url.replace(/^http:/, location.protocol);
 const urlOf = peer => new URL(apiOf(peer).replace(/\/*$/, '/'), home).href;
 
 function rememberOthers(state) {
+  // Without a new policy, the page could not go on with another node.
+  if (document.documentElement.hasAttribute('data-alone')) {
+    admitted = [];
+    if (Object.keys(state.peers).length) location.reload();
+    return;
+  }
   others = Object.values(state.peers).map(urlOf);
   admitted ??= others;
   witnesses = Object.values(state.peers).filter(peer => peer.kind === 'witness').map(urlOf);
