@@ -30,7 +30,12 @@ internal static class BackupRows
 
     /// <summary>Deletes the past, so it follows the rows that read the repository.</summary>
     public static CallRow Expiry { get; } = new("backup expire --keep 1 --force", Holds(static cluster =>
-        Task.FromResult(Directory.GetDirectories(Stanza(cluster), "*F").Length == 1)));
+        Task.FromResult(Directory.GetDirectories(Stanza(cluster), "*F").Length == 1)))
+    {
+        Prepare = static cluster => Wait.UntilAsync("the backup that follows a restore", async () =>
+            await LastRunAsync(cluster) is { } run && (string?)run["cause"] == "restore" && (string?)run["status"] == "succeeded",
+            ProductionProfile.Patience),
+    };
 
     private static Effect ListsAllBackups => static (cluster, output) =>
         Task.FromResult(JsonNode.Parse(output)!["repository"]?["backups"]?.AsArray()

@@ -24,7 +24,7 @@ internal sealed class CallTable(Workplace workplace, Sizes usual, int factor)
         CallRow[][] scenarios =
         [
             .. reading.Chunk(1), .. BackupRows.Backups, .. ChangingRows.Configuration, .. ChangingRows.Roles, .. RepairRows.Nodes,
-            RepairRows.Restore, [BackupRows.Expiry], RepairRows.Rebuild,
+            [.. RepairRows.Restore, BackupRows.Expiry], RepairRows.Rebuild,
         ];
         catalogue.RequireCovered([.. scenarios.SelectMany(static rows => rows)], omitted);
 
