@@ -47,9 +47,21 @@ public sealed class StallTests
             cluster.Accept(new TouchMember(new(name), cluster.State.Members[new(name)].Report with { CannotReachLeader = true, ReceiveLsn = new(1000) }));
     }
 
+    /// <summary>PostgreSQL on the standby has told its position.</summary>
+    private void Answers(string name) => cluster.Accept(new TouchMember(new(name),
+        cluster.State.Members[new(name)].Report with { Flushed = new(new(1), new(1000)) }));
+
+    [Fact]
+    public void Hung_postmaster_is_restarted_in_place_while_no_standby_can_be_queried()
+    {
+        NodeView view = Run(16, static _ => Primary(), PortAnswer.Silent);
+        Assert.Equal((false, true), (StallRules.FailsOver(view), StallRules.IsOnlyCopyHung(view)));
+    }
+
     [Fact]
     public void Silent_primary_is_reported_then_fenced_then_released()
     {
+        Answers("b");
         NodeView view = Run(5, static _ => Primary(), PortAnswer.Silent);
         Assert.Equal((true, false, false), (StallRules.Note(view) is not null, StallRules.IsDown(view), StallRules.FailsOver(view)));
 
@@ -260,6 +272,7 @@ public sealed class StallTests
     public void Hung_primary_is_replaced_in_time_however_many_stalled_before()
     {
         StalledBefore(5, 0);
+        Answers("b");
         Assert.True(StallRules.FailsOver(Run(16, static _ => Primary(), PortAnswer.Silent)));
     }
 
