@@ -47,6 +47,10 @@ public static class Fitness
         state is { FeatureLevel: >= FeatureLevels.EvidenceLevel, Settings.IsStandbyCluster: false }
             && Reports(state, node, ProblemCodes.RecoveryTarget);
 
+    /// <summary>Whether a report has no answer of PostgreSQL about replication. Only such an answer has a flushed position.</summary>
+    internal static bool HasUnknownReplication(MemberReport report) =>
+        report is { Flushed: null, ReplicationState: ReplicationState.None };
+
     /// <summary>Whether the agent cannot query the member now. With an open session, it only warns of its next login.</summary>
     internal static bool RejectsAgent(MemberReport report) => report.Flushed is null && report.Findings.Has(ProblemCodes.RefusesAgent);
 

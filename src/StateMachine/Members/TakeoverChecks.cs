@@ -97,8 +97,7 @@ internal static class TakeoverChecks
     {
         ReplicationState.Streaming => null,
         ReplicationState.Untrusted => "the member is streaming, but its WAL is not known to match the leader's history",
-        // Only an answer of PostgreSQL has a flushed position.
-        ReplicationState.None when member.Report is { State: PostgresState.Running, Flushed: null } =>
+        _ when member.Report.State == PostgresState.Running && Fitness.HasUnknownReplication(member.Report) =>
             "the member is not known to stream from the leader",
         _ => "the member is not streaming from the leader",
     };

@@ -55,9 +55,12 @@ public static class StallRules
         && view is { Memory.Stall.Cause: StallCause.NotAccepting }
             or { Memory.Stall.Cause: StallCause.FailingLogins, Observed.Postgres.Rehearsals.NeedsRestart: true };
 
-    /// <summary>A standby that cannot be queried needs a restart itself, and may lack commits that the primary has.</summary>
-    private static bool HasOnlySilentCandidates(ClusterState state) => Takeover.Assess(state, TakeoverPurpose.AutomaticFailover).Verdicts
-        .All(static one => !one.IsEligible || one.Member.Report is { Flushed: null, ReplicationState: ReplicationState.None });
+    /// <summary>
+    /// A standby that cannot be queried needs a restart itself, and may lack commits. It counts only if a restart of the
+    /// primary would not help.
+    /// </summary>
+    private static bool HasSuccessor(NodeView view) => Takeover.Assess(view.State, TakeoverPurpose.AutomaticFailover).Verdicts
+        .Any(one => one.IsEligible && !(RestartHelps(view) && Fitness.HasUnknownReplication(one.Member.Report)));
 
     /// <summary>
     /// Whether health checks fail. A primary that has served clients since its standbys lost contact stays in the
@@ -134,7 +137,7 @@ public static class StallRules
         if (StallLimits.WhyNothingIsDone(view.Observed) is { } idle) return idle;
         if (StallTracker.NeedsOperator(view.Memory.Stall.Cause)) return "a failover would be unsafe";
         if (view.State.Leadership is not Led || !StallLimits.HasQuorum(view.Observed, view.Observed.Raft.Timers.LeaseAtMs)) return "the Raft group has no quorum";
-        if (!Takeover.IsFailoverPossible(view.State) || (RestartHelps(view) && HasOnlySilentCandidates(view.State))) return NoCandidate;
+        if (!HasSuccessor(view)) return NoCandidate;
         Lsn needed = view.Memory.Stall.Cause == StallCause.Unreachable ? view.Memory.Stall.CommitLsn : default;
         return !needed.IsValid || StallLimits.Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }
