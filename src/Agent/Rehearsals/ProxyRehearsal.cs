@@ -42,7 +42,7 @@ internal static class ProxyRehearsal
 
     private static async Task<RehearsalFailure?> CheckAsync(ProxyHost proxy, TlsState? tls, ClusterState state, CancellationToken cancellation)
     {
-        RehearsalFailure Outdated(string cause) => new(ProblemCodes.ProxyOutdated, $"the proxy at {proxy.Address} {cause}; {ProxyRules.Repair}");
+        RehearsalFailure Outdated(string cause) => new(ProblemCodes.ProxyOutdated, $"the proxy at {proxy.Address} {cause}; {ProxyRules.AwaitUpdate}");
 
         if (tls is not null && !proxy.Authorities.Contains(ProxyRules.DigestOf((tls.Next ?? tls.Signer).Certificate)))
             return Outdated("lacks the new CA");

@@ -139,7 +139,8 @@ internal static class ClusterConditionKinds
             "Check the PostgreSQL log, or run `patroni-raft failover`."),
         new("proxy.outdated", Severity.Warning, Rank.Unreachable, Copies.Trusted, HiddenBy.Nothing,
             "A proxy lacks a member or a CA, so its clients could lose the primary.",
-            "Repeat `patroni-raft proxy setup` on that host. See [proxy.md](proxy.md)."),
+            "Wait a minute for the [automatic update](proxy.md#update-a-proxy). If the problem stays, repeat "
+                + "`patroni-raft proxy setup` on that host."),
         new("proxy.trusted", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
             "A `trust` rule matches the address of a proxy, so all clients of that proxy log in without a password.",
             "Change `pg_hba` as the message says. See [With a proxy](settings.md#with-a-proxy)."),

@@ -13,8 +13,11 @@ public static class ProxyRules
     /// <summary>The most proxies of a cluster.</summary>
     public const int Capacity = 32;
 
-    /// <summary>The next step for a proxy that is out of date.</summary>
+    /// <summary>The step that updates a proxy at once.</summary>
     public const string Repair = "run 'patroni-raft proxy setup' on that host again";
+
+    /// <summary>The next step for a proxy that is out of date, which its timer usually corrects.</summary>
+    public const string AwaitUpdate = $"wait a minute for its automatic update, or {Repair}";
 
     /// <summary>The proxy with an address, or null.</summary>
     public static ProxyHost? Find(ClusterState state, string address) =>
@@ -55,6 +58,6 @@ public static class ProxyRules
             .. from proxy in proxies
                let missing = MissingIn(state, proxy)
                where missing.Any()
-               select $"the proxy at {proxy.Address} lacks the present addresses of {string.Join(", ", missing)}; {Repair}",
+               select $"the proxy at {proxy.Address} lacks the present addresses of {string.Join(", ", missing)}; {AwaitUpdate}",
         ]);
 }
