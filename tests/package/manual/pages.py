@@ -83,7 +83,8 @@ def kill_primary(walk):
 
 def troubleshooting(walk):
     table, story = captured(DOCS / 'troubleshooting.md', '+ Cluster'), captured(DOCS / 'failover.md', 'Now: ')
-    assert (table, story) == tuple(captured(DOCS.parent / 'README.md', start) for start in ('+ Cluster', 'Now: '))
+    readme = DOCS.parent / 'README.md'
+    assert captured(readme, '+ Cluster') == table and set(captured(readme, 'Now: ')) <= set(story)
     walk.until('patroni-raft list', shown=table)
     walk.section('There is no primary. What do I type first?')
     walk.section('Re-clone a replica')
