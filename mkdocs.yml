@@ -80,6 +80,8 @@ nav:
       - Health checks: contributing/health.md
       - Proxy internals: contributing/proxy.md
       - Backup internals: contributing/backups.md
+      - API and access internals: contributing/api.md
+      - Rule ids: contributing/rules.md
       - Raft log: contributing/raft-log.md
       - Lease and fencing: contributing/lease-and-fencing.md
       - PostgreSQL management: contributing/postgres.md

@@ -15,9 +15,12 @@ namespace Patroni.Raft.IntegrationTests.Api;
 internal sealed partial record DocumentedExample(string Command, bool ToReplica, string Method, string Path, string? Body, int? Lines, bool StatusShown,
     bool IsSigned, string Output)
 {
-    /// <summary>The examples in the order of the page; every later one finds what the earlier ones left.</summary>
+    /// <summary>The examples in the order of the pages; every later one finds what the earlier ones left.</summary>
     public static IReadOnlyList<DocumentedExample> All { get; } =
-        [.. Block().Matches(Repository.Read("docs/rest-api.md")).SelectMany(static block => Prompt().Split(block.Groups[1].Value).Skip(1)).Select(Read)];
+    [
+        .. Block().Matches(Repository.Read("docs/rest-api.md") + Repository.Read("docs/contributing/api.md"))
+            .SelectMany(static block => Prompt().Split(block.Groups[1].Value).Skip(1)).Select(Read),
+    ];
 
     private static DocumentedExample Read(string text)
     {

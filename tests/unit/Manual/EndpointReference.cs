@@ -4,7 +4,7 @@ using static Patroni.Raft.UnitTests.Manual.GeneratedMarkdown;
 
 namespace Patroni.Raft.UnitTests.Manual;
 
-/// <summary>The endpoint reference of docs/rest-api.md, from the OpenAPI description.</summary>
+/// <summary>The endpoint reference of docs/rest-api.md and docs/contributing/api.md, from the OpenAPI description.</summary>
 internal static class EndpointReference
 {
     private static readonly JsonObject Paths = OpenApiGenerator.Document()["paths"]!.AsObject();
@@ -13,8 +13,10 @@ internal static class EndpointReference
     public static IEnumerable<string> HealthChecks =>
         Paths.Where(static path => path.Value!["options"] is not null).Select(static path => path.Key);
 
-    public static string Sections() => string.Join('\n',
+    /// <param name="isInternal">Whether to describe the routes of the agents and the console, or all other routes.</param>
+    public static string Sections(bool isInternal) => string.Join('\n',
         from path in Paths.ExceptBy(HealthChecks, static path => path.Key)
+        where (path.Key.Split('/')[1] is "raft" or "ui") == isInternal
         from method in path.Value!.AsObject()
         where method.Key != "head"
         select Section($"{method.Key.ToUpperInvariant()} {path.Key}", method.Value!));

@@ -20,7 +20,8 @@ namespace Patroni.Raft.UnitTests.Manual;
 /// <summary>The reference pages list exactly what the code has, and describe every entry.</summary>
 public sealed class ReferencePageTests
 {
-    private const string Descriptions = "tests/unit/Manual/descriptions.txt", Events = "docs/events.md";
+    private const string Descriptions = "tests/unit/Manual/descriptions.txt";
+    private const string Events = "docs/events.md", Rules = "docs/contributing/rules.md";
 
     [Fact]
     public void Docs_hold_every_key_of_the_schema() => MustBe("docs/configuration.md", "keys", ConfigurationDocument.Tables());
@@ -70,14 +71,14 @@ public sealed class ReferencePageTests
         var others = Directory.GetFiles(Path.Combine(RepositoryFiles.Root, "src/StateMachine/Apply"), "*.cs")
             .SelectMany(static file => Captures(Read(file), @"""([a-z]+\.[a-z-]+)""")).Where(rule => !transitions.Contains(rule));
         var lines = transitions.Select(static rule => $"`{rule.Key}` | {string.Join("<br>", rule.Distinct().Select(Sentence))}");
-        MustBe(Events, "event rules", Table("Rule | Meaning", lines.Concat(Described("rule", others)).Order(StringComparer.Ordinal)));
+        MustBe(Rules, "event rules", Table("Rule | Meaning", lines.Concat(Described("rule", others)).Order(StringComparer.Ordinal)));
 
         static string Sentence(string reason) =>
             Cell(reason.Split(' ')[0].Contains('_') ? reason : char.ToUpperInvariant(reason[0]) + reason[1..]) + ".";
     }
 
     [Fact]
-    public void Every_rule_of_a_leader_election_is_described() => MustBe(Events, "election rules", Table("Rule | Meaning",
+    public void Every_rule_of_a_leader_election_is_described() => MustBe(Rules, "election rules", Table("Rule | Meaning",
         Described("election", StaticValues(typeof(VerdictRule)).OfType<VerdictRule>().Select(static rule => rule.Id)
             .Concat(Captures(Read("src/StateMachine/Narrative/WinningRule.cs"), @"""(election\.by-[a-z-]+)""")))));
 
@@ -85,7 +86,7 @@ public sealed class ReferencePageTests
     public void Every_rule_of_an_agent_is_listed()
     {
         var areas = NodeRule.All.Keys.Order(StringComparer.Ordinal).ToLookup(static id => id.Split('.')[0]);
-        MustBe(Events, "agent rules",
+        MustBe(Rules, "agent rules",
             Table("Prefix | Area | Rules", Described("area", areas.Select(static area => area.Key), area => $" | {Code(areas[area])}")));
     }
 
@@ -134,7 +135,8 @@ public sealed class ReferencePageTests
     [Fact]
     public void Every_endpoint_is_described()
     {
-        MustBe("docs/rest-api.md", "endpoints", EndpointReference.Sections());
+        MustBe("docs/rest-api.md", "endpoints", EndpointReference.Sections(isInternal: false));
+        MustBe("docs/contributing/api.md", "internal endpoints", EndpointReference.Sections(isInternal: true));
         Assert.All(EndpointReference.HealthChecks, static path => Assert.Contains($"`{path}`", Read("docs/rest-api.md")));
     }
 
