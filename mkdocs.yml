@@ -81,7 +81,8 @@ nav:
       - Proxy internals: contributing/proxy.md
       - Backup internals: contributing/backups.md
       - API and access internals: contributing/api.md
-      - Rule ids: contributing/rules.md
+      - Rule ids and effects: contributing/rules.md
+      - Files of the agent: contributing/files.md
       - Raft log: contributing/raft-log.md
       - Lease and fencing: contributing/lease-and-fencing.md
       - PostgreSQL management: contributing/postgres.md

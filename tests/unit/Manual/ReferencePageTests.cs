@@ -103,7 +103,7 @@ public sealed class ReferencePageTests
         MustBe("docs/problems.md", "problem codes", Table("Code | Severity | Cause | Next step",
             from kind in ConditionCatalog.All
             select $"`{kind.Code}` | {kind.Severity.ToString().ToLowerInvariant()} | {kind.Cause} | {kind.NextStep}"));
-        MustBe("docs/problems.md", "effects", Table("Code | Rank | Untrusted copies | Hidden by",
+        MustBe(Rules, "effects", Table("Code | Rank | Untrusted copies | Hidden by",
             from kind in ConditionCatalog.All
             where kind.Rank != Rank.None || kind.Copies != Copies.Trusted || kind.HiddenBy != HiddenBy.Nothing
             let copies = kind.Copies switch { Copies.Damaged => "Clones", Copies.BackupsDamaged => "Backups", _ => "" }

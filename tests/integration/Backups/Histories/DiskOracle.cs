@@ -12,7 +12,7 @@ internal sealed class DiskOracle(string root)
     private static readonly string[] StateFiles =
     [
         "pgpass",
-        .. ManualTable.Read("configuration.md", "State directory")
+        .. ManualTable.Read("contributing/files.md", "State directory")
             .Select(static row => ManualTable.Names(row[0])).Where(static names => !names.Contains("restored"))
             .SelectMany(static names => names).Select(static name => Regex.Replace(name.Split('/')[0], "[A-Z]+", "*")),
     ];
