@@ -43,8 +43,9 @@ public static class RoutineProposals
         // The last one did not get into the log, and nobody tries it any more: there may be a quorum again.
         bool isLost = view.Observed.Raft.Timers.LeaseAtMs < memory.RenewedAtMs && view.NowMs - memory.RenewedAtMs > settings.RetryTimeoutMs;
         long ttlMs = AgentRestartDecisions.TtlMs(view);
+        // The renewal interval suits the configured ttl. A lease from before ttl was raised may end sooner.
         bool hasTerms = unbounded == lease.Unbounded && isParked == lease.IsParked
-            && (ttlMs == settings.TtlMs || ttlMs == lease.TtlMs);
+            && (ttlMs == lease.TtlMs || (ttlMs == settings.TtlMs && ttlMs < lease.TtlMs));
         bool isAsked = view.Memory.Sync.Absence?.NeedsRenewal(view.NowMs, memory.RenewedAtMs) == true;
         if (!first && !doubted && !isLost && !isAsked
             && view.NowMs - memory.RenewedAtMs < settings.RenewalIntervalMs && hasTerms) return null;
