@@ -10,8 +10,6 @@ internal sealed class Durations(IEnumerable<TimeSpan> times)
     /// <summary>Two cells.</summary>
     public string MedianAndMaximum => Count == 0 ? "- | -" : $"{Median:0.00} s | {seconds[^1]:0.00} s";
 
-    public string MaximumAgainstMedian => Count == 0 ? "-" : $"{seconds[^1] / Median:0.00}";
-
     private double Median => (seconds[(Count - 1) / 2] + seconds[Count / 2]) / 2;
 
     /// <summary>The ratio of the medians.</summary>

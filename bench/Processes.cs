@@ -1,18 +1,11 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 
 namespace Patroni.Raft.Bench;
 
-/// <summary>Starting, finding, measuring and killing processes through /proc; Linux only.</summary>
+/// <summary>Finding, measuring and killing processes through /proc; Linux only.</summary>
 internal static class Processes
 {
-    /// <summary>Whether this program runs in namespaces of its own (tests/chaos/enter), where it may make networks.</summary>
-    public static readonly bool MayMakeNetworks = Environment.GetEnvironmentVariable("PATRONI_RAFT_NAMESPACES") == "1";
-
-    /// <summary>Takes those rights from what is started.</summary>
-    public static readonly string[] WithoutRights = MayMakeNetworks ? ["setpriv", "--inh-caps=-all", "--ambient-caps=-all", "--no-new-privs"] : [];
-
     public static void Kill(int processId) => ProcessControl.Signal(processId, ProcessControl.SigKill);
 
     public static void Stop(int processId) => ProcessControl.Signal(processId, ProcessControl.SigStop);
@@ -27,18 +20,6 @@ internal static class Processes
         }
 
         return stopped;
-    }
-
-    /// <summary>Starts a program whose output is appended to a file; the file outlives a killed reader.</summary>
-    public static Process Start(string logFile, IReadOnlyDictionary<string, string> environment, params IEnumerable<string> command)
-    {
-        var start = new ProcessStartInfo("/bin/sh", Shell.Logged(logFile, command)) { UseShellExecute = false, RedirectStandardInput = true };
-        foreach (var (name, value) in environment)
-        {
-            start.Environment[name] = value;
-        }
-
-        return Process.Start(start) ?? throw new InvalidOperationException("The process did not start.");
     }
 
     /// <summary>
@@ -59,14 +40,9 @@ internal static class Processes
         });
     }
 
-    /// <summary>SIGKILLs what <see cref="Find"/> finds until nothing is left; <paramref name="first"/> dies first.</summary>
-    public static void KillAll(string mark, string directory, int? first = null)
+    /// <summary>SIGKILLs what <see cref="Find"/> finds until nothing is left.</summary>
+    public static void KillAll(string mark, string directory)
     {
-        if (first is { } leading)
-        {
-            Kill(leading);
-        }
-
         for (var round = 0; round < 1000; round++)
         {
             var left = Find(mark, directory).Where(IsAlive).ToList();
@@ -94,25 +70,10 @@ internal static class Processes
         }
     }
 
-    /// <summary>Name of the running program, empty where it cannot be read.</summary>
-    public static string Program(int processId)
-    {
-        try
-        {
-            return new FileInfo($"/proc/{processId}/exe").LinkTarget ?? "";
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return "";
-        }
-    }
-
     /// <summary>Proportional set size: private memory plus the fair share of shared pages.</summary>
-    public static long PssKib(int processId) => MemoryKib(processId, "Pss:");
-
-    private static long MemoryKib(int processId, string name)
+    public static long PssKib(int processId)
     {
-        var line = File.ReadLines($"/proc/{processId}/smaps_rollup").First(l => l.StartsWith(name, StringComparison.Ordinal));
+        var line = File.ReadLines($"/proc/{processId}/smaps_rollup").First(l => l.StartsWith("Pss:", StringComparison.Ordinal));
         return long.Parse(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture);
     }
 

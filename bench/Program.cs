@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 using Patroni.Raft.Bench;
 using Patroni.Raft.Bench.Calls;
 using Patroni.Raft.Bench.Faults;
-using Patroni.Raft.Bench.Load;
+using Patroni.Raft.Bench.Outages;
 using Patroni.Raft.Bench.Repository;
 using Patroni.Raft.Bench.Upgrade;
 
@@ -11,9 +11,6 @@ const string Usage = """
     Usage: bench/run [--only MODE] [OPTIONS]
 
     Measures Patroni.Raft on this machine and prints a Markdown table. docs/benchmarks.md has the methods.
-
-      --systems NAME,...          patroni (with etcd) and ours, in the modes that compare them (default: both).
-                                  The mode switchover also has postgres, which is PostgreSQL alone
 
     commands (the default): time, processor time and memory of every command and route, at two sizes
       --sizes NAME=N,...          changes the usual size: databases, tables, roles, rules, files, wal, backups
@@ -28,33 +25,18 @@ const string Usage = """
       --segments N                archived WAL files (default 500000)
       --backups N                 backups (default 100)
 
-    lost-host: the outage when the primary's host stops answering
-      --runs N                    clusters of each system (default 5)
+    outages: write pauses behind the proxy after a switchover, a stop and a lost host, beside Patroni
+      --runs N                    switchovers and stops of Patroni.Raft (default 9)
+      --other-runs N              runs of every other row (default 3)
 
-    switchover: outages of switchovers, idle and under load (0 omits a row)
-      --idle-switchovers N        switchovers without load (default 50)
-      --switchovers N             switchovers under load (default 10)
-      --baseline-runs N           upper limit of both counts for Patroni, and of the second for PostgreSQL alone (default 3)
-      --scale N                   scale factor of pgbench (default 30)
+    switchover: write pauses behind the proxy at a limited load, beside a bare script
+      --runs N                    switchovers of each row (default 15)
 
-    idle: the time of a bootstrap, and memory and processor time at rest
-      --idle-seconds N            length of the measurement (default 60)
+    idle: memory and processor time at rest, beside Patroni
+      --idle-seconds N            length of the measurement (default 45)
 
-    tls: switchovers and idle memory with managed TLS, beside a cluster without
-      --runs N                    switchovers of each cluster (default 20)
-      --idle-seconds N            length of the idle measurement (default 60)
-
-    rejoin: the time until a crashed primary streams again
-      --runs N                    crashes (default 50)
-      --crashes N                 crashes on one cluster, before a new cluster is made (default 8)
-
-    site-faults: outages after a lost site or a cut link, with 80 ms between three sites
-      --runs N                    clusters of each row (default 3)
-      --rows NAME,...             only these rows: primary-site, primary-and-leader-site, leader-site, link
-
-    faults: the fault matrix
+    faults: outages after a primary hangs or an election is held up, beside Patroni
       --faults NAME,...           only these rows
-      --parallel N                clusters that run at the same time (default 5)
 
     upgrade: write pauses of major upgrades, beside a bare pg_upgrade
       --runs N                    upgrades of each content (default 3)
@@ -110,7 +92,6 @@ catch (Exception e) when (e is InvalidOperationException or TimeoutException or 
 // Returns whether the table is complete, and its checks have passed.
 async Task<bool> MeasureAsync(string mode)
 {
-    var idle = TimeSpan.FromSeconds(Number("idle-seconds", 60));
     switch (mode)
     {
         case "commands":
@@ -122,28 +103,22 @@ async Task<bool> MeasureAsync(string mode)
         case "repository":
             await new ReadingTable(workplace, Number("segments", 500_000), Number("backups", 100)).PrintAsync(stop.Token);
             return true;
-        case "lost-host":
-            await new LostHostTable(workplace, Systems()).PrintAsync(Number("runs", 5), stop.Token);
+        case "outages" or "switchover":
+            using (var table = new OutageTable(workplace, mode))
+            {
+                await (mode == "outages"
+                    ? table.CompareWithPatroniAsync(Number("runs", 9), Number("other-runs", 3))
+                    : table.CompareWithScriptAsync(Number("runs", 15))).WaitAsync(stop.Token);
+                table.Print();
+            }
             return true;
-        case "switchover":
-            var counts = new SwitchoverOptions(Number("idle-switchovers", 50, least: 0), Number("switchovers", 10, least: 0),
-                Number("baseline-runs", 3), Number("scale", 30));
-            return await new SwitchoverTable(workplace, Systems("postgres"), counts).PrintAsync(stop.Token);
         case "idle":
-            await IdleCost.PrintAsync(workplace, Systems(), idle, stop.Token);
+            await new IdleTable(workplace, TimeSpan.FromSeconds(Number("idle-seconds", 45))).PrintAsync().WaitAsync(stop.Token);
             return true;
-        case "tls":
-            await TlsCost.PrintAsync(workplace, idle, Number("runs", 20), stop.Token);
-            return true;
-        case "rejoin":
-            await new RejoinTable(workplace).PrintAsync(Number("runs", 50), Number("crashes", 8), stop.Token);
-            return true;
-        case "site-faults":
-            return await new SiteTable(workplace, Systems(), Number("runs", 3)).PrintAsync(Chosen("rows", SiteTable.Rows), stop.Token);
         case "faults":
             string[] faults = Chosen("faults", [.. Fault.All.Select(static fault => fault.Name)]);
-            return await new FaultMatrix(workplace, Systems(), [.. Fault.All.Where(fault => faults.Contains(fault.Name))])
-                .PrintAsync(Number("parallel", 5), stop.Token);
+            return await new FaultMatrix(workplace).PrintAsync(Fault.All.Where(fault => faults.Contains(fault.Name)))
+                .WaitAsync(stop.Token);
         case "upgrade":
             var contents = values.GetValueOrDefault("contents", "0:0:500,50:0:0,0:15000:0").Split(',').Select(UpgradeContent.Parse);
             return await new UpgradeTable(workplace, Tool("BENCH_NEW_POSTGRES"), Number("megabits", 100))
@@ -153,10 +128,10 @@ async Task<bool> MeasureAsync(string mode)
     }
 }
 
-int Number(string name, int otherwise, int least = 1) =>
+int Number(string name, int otherwise) =>
     !values.TryGetValue(name, out var text) ? otherwise
-    : int.TryParse(text, CultureInfo.InvariantCulture, out int number) && number >= least ? number
-    : throw new ArgumentException($"--{name} must be a whole number of at least {least}.");
+    : int.TryParse(text, CultureInfo.InvariantCulture, out int number) && number > 0 ? number
+    : throw new ArgumentException($"--{name} must be a whole number above 0.");
 
 string[] Chosen(string name, string[] known)
 {
@@ -165,13 +140,3 @@ string[] Chosen(string name, string[] known)
         ? throw new ArgumentException($"--{name} has no {unknown}. Choose from: {string.Join(", ", known)}.")
         : chosen;
 }
-
-SystemUnderTest[] Systems(params string[] further) =>
-[
-    .. Chosen("systems", [.. further, "patroni", "ours"]).Select(static name => name switch
-    {
-        "postgres" => SystemUnderTest.Postgres,
-        "patroni" => SystemUnderTest.Patroni,
-        _ => SystemUnderTest.PatroniRaft,
-    }),
-];

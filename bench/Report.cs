@@ -6,19 +6,13 @@ namespace Patroni.Raft.Bench;
 /// <summary>What a table was measured on.</summary>
 internal static class Report
 {
-    /// <summary>The date, the hardware and the version of PostgreSQL.</summary>
-    public static string Heading(Workplace workplace) =>
-        $"Measured {DateTime.UtcNow:yyyy-MM-dd} on {Machine()}. {Version(Path.Combine(workplace.PostgresBin, "postgres"))}";
-
-    /// <summary>The name and the version.</summary>
-    public static string NameOf(SystemUnderTest system, Workplace workplace) => system switch
+    /// <summary>The date, the hardware and the versions of the programs.</summary>
+    public static string Heading(Workplace workplace)
     {
-        SystemUnderTest.Postgres => "PostgreSQL alone",
-        SystemUnderTest.Patroni => $"{Version(workplace.Patroni)} + {Version(workplace.Etcd)}",
-        _ => Version(workplace.PatroniRaft),
-    };
-
-    public static string Version(string program) => FirstLine(program, "--version").Replace(" Version:", "", StringComparison.Ordinal);
+        string[] programs = [workplace.PatroniRaft, workplace.Program("postgres"), workplace.Patroni, workplace.Etcd];
+        return $"Measured {DateTime.UtcNow:yyyy-MM-dd} on {Machine()}. "
+            + string.Join(", ", programs.Where(static program => program.Length > 0).Select(static program => FirstLine(program, "--version")));
+    }
 
     private static string Machine()
     {
@@ -29,7 +23,6 @@ internal static class Report
             $"{Environment.ProcessorCount} cores ({model}), {memoryKib / 1048576.0:0} GiB, Linux {File.ReadAllText("/proc/sys/kernel/osrelease").Trim()}");
     }
 
-    /// <summary>What a program says first.</summary>
     public static string FirstLine(string program, string argument)
     {
         var start = new ProcessStartInfo(program, argument) { RedirectStandardOutput = true };

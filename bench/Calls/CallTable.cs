@@ -84,7 +84,7 @@ internal sealed class CallTable(Workplace workplace, Sizes usual, int factor)
 
     private void Print(CallRow[] rows)
     {
-        Console.WriteLine($"{Report.Heading(workplace)}, {Report.Version(workplace.PatroniRaft)}.");
+        Console.WriteLine($"{Report.Heading(workplace)}.");
         Console.WriteLine($"The usual cluster has {usual}.");
         if (factor > 1) Console.WriteLine($"The figure after the slash is from a cluster with {factor} times as much of each.");
         Console.WriteLine("\n| Call | Time, ms | Growth | Command's CPU, ms | Command's peak, MiB | Agents' CPU, ms | Largest agent's peak, MiB |");

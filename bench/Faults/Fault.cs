@@ -1,3 +1,7 @@
+using System.Text.Json.Nodes;
+using Npgsql;
+using Patroni.Raft.Bench.Profile;
+
 namespace Patroni.Raft.Bench.Faults;
 
 /// <summary>One row of the fault matrix.</summary>
@@ -6,19 +10,107 @@ namespace Patroni.Raft.Bench.Faults;
 /// <param name="InjectAsync">Causes the fault, calls <see cref="Trial.Begin"/>, and throws unless the fault took effect.</param>
 internal sealed record Fault(string Name, string Title, Func<Trial, Task> InjectAsync)
 {
-    public static IReadOnlyList<Fault> All { get; } = [.. StallFaults.Rows, .. FailoverFaults.Rows, .. RestartFaults.Rows];
+    public static IReadOnlyList<Fault> All { get; } =
+    [
+        new("stopped", "SIGSTOP to all PostgreSQL processes of the primary", StopAllAsync),
+        new("postmaster-stopped", "SIGSTOP to the postmaster only", StopPostmasterAsync),
+        new("smart-shutdown", "SIGTERM to the postmaster", SmartShutdownAsync),
+        new("unreachable", "A firewall drops packets to the primary's PostgreSQL port", BlockPortAsync),
+        new("crash-loop", "A process of the primary is killed every 1.4 s", CrashLoopAsync),
+        new("blocked-replay", "A query blocks replay on one standby, and the primary's host is lost", BlockReplayAsync),
+        new("serializable", "The default isolation level is `serializable`, and the primary's host is lost", SerializableAsync),
+    ];
 
-    public bool IsSynchronous { get; init; }
+    private static Task StopAllAsync(Trial trial)
+    {
+        Processes.Stop(trial.Primary.PostmasterId());
+        foreach (int process in trial.Primary.PostgresProcesses) Processes.Stop(process);
+        return BeginHangAsync(trial);
+    }
 
-    /// <summary>Whether the cluster is a standby cluster that follows <see cref="Trial.Remote"/>.</summary>
-    public bool IsStandbyCluster { get; init; }
+    private static Task StopPostmasterAsync(Trial trial)
+    {
+        Processes.Stop(trial.Primary.PostmasterId());
+        return BeginHangAsync(trial);
+    }
 
-    /// <summary>JSON merged into the dynamic configuration. $SHARED is the cluster's directory, and $DATA the data directory.</summary>
-    public string Dynamic { get; init; } = "{}";
+    private static Task BlockPortAsync(Trial trial)
+    {
+        trial.Hosts.Network.BlockPort(ProfileHosts.NumberOf(trial.Primary), trial.Primary.PostgresPort);
+        return BeginHangAsync(trial);
+    }
 
-    /// <summary>JSON merged into the <c>postgresql</c> section of each node, with the same variables.</summary>
-    public string Postgresql { get; init; } = "{}";
+    private static Task SmartShutdownAsync(Trial trial)
+    {
+        ProcessControl.Signal(trial.Primary.PostmasterId(), ProcessControl.SigTerm);
+        trial.Begin();
+        return RefusesAsync(trial.Primary, PostgresErrorCodes.CannotConnectNow);
+    }
 
-    /// <summary>Runs before the first start of the cluster.</summary>
-    public Action<Trial>? Prepare { get; init; }
+    private static Task CrashLoopAsync(Trial trial)
+    {
+        trial.Begin();
+        int crashes = 0;
+        trial.Continue(async cancellation =>
+        {
+            using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1.4));
+            do
+            {
+                // Only a primary that has finished its recovery has a WAL writer.
+                List<int> writers = ProcessControl.Where(static id => File.ReadAllText($"/proc/{id}/cmdline").Contains(": walwriter"));
+                foreach (int writer in writers.Intersect(trial.Primary.PostgresProcesses))
+                {
+                    Processes.Kill(writer);
+                    trial.Client.Interrupt(trial.Primary);
+                    crashes++;
+                }
+            }
+            while (await timer.WaitForNextTickAsync(cancellation));
+        });
+        return Wait.UntilAsync("three crashes", () => crashes >= 3, Trial.WatchSeconds);
+    }
+
+    private static async Task BlockReplayAsync(Trial trial)
+    {
+        HarnessNode standby = trial.Standbys.First();
+        await trial.Primary.SqlAsync("CREATE TABLE report ()");
+        await SetAsync(trial, "max_standby_streaming_delay", "-1");
+        await UntilAsync(standby, "current_setting('max_standby_streaming_delay') = '-1' AND to_regclass('report') IS NOT NULL");
+        await trial.HoldAsync(standby, "BEGIN; SELECT FROM report");
+        await trial.Primary.SqlAsync("DROP TABLE report");
+        await UntilAsync(standby, "EXISTS (SELECT FROM pg_locks WHERE NOT granted AND mode = 'AccessExclusiveLock')");
+        LosePrimary(trial);
+    }
+
+    private static async Task SerializableAsync(Trial trial)
+    {
+        await SetAsync(trial, "default_transaction_isolation", "serializable");
+        foreach (HarnessNode node in trial.Standbys) await RefusesAsync(node, PostgresErrorCodes.FeatureNotSupported);
+        LosePrimary(trial);
+    }
+
+    private static async Task BeginHangAsync(Trial trial)
+    {
+        trial.Begin();
+        Exception? error = await trial.Primary.ErrorOfAsync("SELECT 1", FaultClient.TimeoutSeconds);
+        if (error is not (TimeoutException or { InnerException: TimeoutException }))
+            throw new InvalidOperationException($"Expected a timeout, but got {error?.Message ?? "an answer"}.");
+    }
+
+    private static void LosePrimary(Trial trial)
+    {
+        trial.Begin();
+        trial.Hosts.Lose(trial.Primary);
+    }
+
+    private static Task<ApiAnswer> SetAsync(Trial trial, string parameter, string value) =>
+        Rest.SendAsync(HttpMethod.Patch, trial.Primary.ApiUrl + "/config",
+            JsonNode.Parse($$"""{ "postgresql": { "parameters": { "{{parameter}}": "{{value}}" } } }"""));
+
+    private static Task UntilAsync(HarnessNode node, string condition) =>
+        Wait.UntilAsync($"{condition} on {node.Name}", async () => await node.TrySqlAsync($"SELECT {condition}") is true);
+
+    private static Task RefusesAsync(HarnessNode node, string code) => Wait.UntilAsync($"the error {code} on {node.Name}",
+        async () => await node.ErrorOfAsync("TABLE written", FaultClient.TimeoutSeconds) is PostgresException error
+            && error.SqlState == code);
 }

@@ -12,32 +12,24 @@ internal sealed class FaultClient
     private readonly ConcurrentQueue<Attempt> attempts = new();
     private long newest;
 
-    /// <summary>Writes one row at a node, or throws.</summary>
-    public Func<NodeAddress, long, Task> WriteAsync { get; set; } = (node, row) => node.SqlAsync(Insert(row), TimeoutSeconds);
-
-    public bool IsPaused { get; set; }
-
     /// <summary>Seconds on the clock of the attempts.</summary>
     public double Now => clock.Elapsed.TotalSeconds;
 
     public IEnumerable<Attempt> Commits => attempts.Where(attempt => attempt.Row is not null);
 
-    public static string Insert(long row) => $"INSERT INTO written (id) VALUES ({row})";
-
-    public async Task RunAsync(NodeAddress node, CancellationToken cancellation)
+    public async Task RunAsync(HarnessNode node, CancellationToken cancellation)
     {
         while (true)
         {
             await Task.Delay(Pace, cancellation);
-            if (IsPaused) continue;
             var (row, began) = (Interlocked.Increment(ref newest), Now);
-            var error = await Sql.ErrorOfAsync(WriteAsync(node, row));
+            var error = await node.ErrorOfAsync($"INSERT INTO written (id) VALUES ({row})", TimeoutSeconds);
             attempts.Enqueue(new(node, began, Now, error is null ? row : null));
         }
     }
 
     /// <summary>Records an interruption that might fall between two attempts.</summary>
-    public void Interrupt(NodeAddress node) => attempts.Enqueue(new(node, Now, Now, null));
+    public void Interrupt(HarnessNode node) => attempts.Enqueue(new(node, Now, Now, null));
 
     /// <summary>The first commit of a series without failures on one node that has lasted that long and still continues.</summary>
     public Attempt? SteadySince(double origin, double seconds) => attempts
@@ -46,5 +38,5 @@ internal sealed class FaultClient
         .FirstOrDefault(series => series.Count > 0 && series[0].Ended - series[^1].Ended >= seconds)?[^1];
 
     /// <summary>One attempt to write. The row is null unless it was acknowledged.</summary>
-    internal sealed record Attempt(NodeAddress Node, double Began, double Ended, long? Row);
+    internal sealed record Attempt(HarnessNode Node, double Began, double Ended, long? Row);
 }

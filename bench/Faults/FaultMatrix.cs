@@ -1,62 +1,39 @@
-using System.Collections.Concurrent;
-
 namespace Patroni.Raft.Bench.Faults;
 
-/// <summary>Runs every fault on every system, several at a time, and prints the table.</summary>
-internal sealed class FaultMatrix(Workplace workplace, SystemUnderTest[] systems, Fault[] faults)
+/// <summary>Runs every fault on a cluster of each system, both at the same time, and prints the table.</summary>
+internal sealed class FaultMatrix(Workplace workplace)
 {
-    private readonly ConcurrentDictionary<(Fault, SystemUnderTest), string> cells = new();
-    private bool isComplete = true;
+    private const string NotMeasured = "not measured | -";
 
     /// <returns>False if a row could not be measured.</returns>
-    public async Task<bool> PrintAsync(int parallel, CancellationToken cancellation)
+    public async Task<bool> PrintAsync(IEnumerable<Fault> faults)
     {
-        // Forming a cluster takes most of the processor time, which the running measurements need.
-        using var forming = new SemaphoreSlim(2);
-        try
+        bool hasPatroni = workplace.Patroni.Length > 0, isComplete = true;
+        Console.WriteLine($"{Report.Heading(workplace)}\n");
+        Console.WriteLine("| Row | Fault | Patroni, fastest | Lost rows | Patroni.Raft | Lost rows |\n|---|---|---|---|---|---|");
+        foreach (Fault fault in faults)
         {
-            await Parallel.ForEachAsync(faults.SelectMany(fault => systems.Select(system => (fault, system))),
-                new ParallelOptions { MaxDegreeOfParallelism = parallel, CancellationToken = cancellation },
-                async (cell, _) => cells[cell] = await MeasureAsync(cell.fault, cell.system, forming, cancellation));
-            return isComplete;
+            await using Trial ours = new(workplace, fault, isPatroni: false);
+            await using Trial? patroni = hasPatroni ? new(workplace, fault, isPatroni: true) : null;
+            // Forming a cluster takes most of the processor time, so no measurement runs meanwhile.
+            await Task.WhenAll(ours.FormAsync(), patroni?.FormAsync() ?? Task.CompletedTask);
+            string[] cells = await Task.WhenAll(MeasureAsync(patroni), MeasureAsync(ours));
+            Console.WriteLine($"| `{fault.Name}` | {fault.Title} | {cells[0]} | {cells[1]} |");
         }
-        finally
-        {
-            Console.WriteLine($"{Report.Heading(workplace)}; {Timing.OursUsual}; {parallel} clusters at a time.\n");
-            Console.WriteLine($"| row | fault |{string.Concat(systems.Select(system => $" {Report.NameOf(system, workplace)} | lost rows |"))}");
-            Console.WriteLine($"|---|---|{string.Concat(systems.Select(_ => "---|---|"))}");
-            foreach (var fault in faults)
-            {
-                var results = systems.Select(system => cells.GetValueOrDefault((fault, system), "not measured | -"));
-                Console.WriteLine($"| `{fault.Name}` | {fault.Title} | {string.Join(" | ", results)} |");
-            }
-        }
-    }
+        return isComplete;
 
-    private async Task<string> MeasureAsync(Fault fault, SystemUnderTest system, SemaphoreSlim forming, CancellationToken cancellation)
-    {
-        try
+        async Task<string> MeasureAsync(Trial? trial)
         {
-            await using var trial = new Trial(workplace, system, fault);
-            await forming.WaitAsync(cancellation);
             try
             {
-                await trial.FormAsync().WaitAsync(cancellation);
+                return trial is null ? NotMeasured : await trial.MeasureAsync();
             }
-            finally
+            catch (Exception e) when (e is InvalidOperationException or TimeoutException or Npgsql.NpgsqlException)
             {
-                forming.Release();
+                Console.Error.WriteLine($"A cell was not measured: {e.Message}");
+                isComplete = false;
+                return NotMeasured;
             }
-
-            var cell = await trial.MeasureAsync().WaitAsync(cancellation);
-            trial.Log(cell);
-            return cell;
-        }
-        catch (Exception e) when (!cancellation.IsCancellationRequested)
-        {
-            Console.Error.WriteLine($"{fault.Name} was not measured on {system}: {e.Message}");
-            isComplete = false;
-            return "not measured | -";
         }
     }
 }

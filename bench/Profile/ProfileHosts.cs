@@ -1,11 +1,8 @@
-using System.Text.Json.Nodes;
-
 namespace Patroni.Raft.Bench.Profile;
 
-/// <summary>The hosts of one production profile, each in its own network namespace.</summary>
+/// <summary>The four hosts of one cluster, each in its own network namespace.</summary>
 internal sealed class ProfileHosts : ICluster, IDisposable
 {
-    private const int EtcdClientPort = 2379;
     private readonly NodeNetwork network = new(ProductionProfile.NodeCount);
     private readonly Workplace workplace;
     private readonly Host[] hosts;
@@ -15,12 +12,17 @@ internal sealed class ProfileHosts : ICluster, IDisposable
         this.workplace = workplace;
         hosts =
         [
-            .. Enumerable.Range(1, ProductionProfile.NodeCount).Select(number => new Host(Root, number, network.Address(number))
-            {
-                Executable = [workplace.PatroniRaft], Prefix = [.. Enter(number), "env", Mark],
-            }),
+            .. Enumerable.Range(1, ProductionProfile.NodeCount).Select(number => new Host(Root, number, network)),
         ];
-        foreach (var host in hosts) host.Prefix = [.. host.Prefix, host.Addresses.Mark];
+        foreach (Host host in hosts)
+        {
+            host.Executable = [workplace.PatroniRaft];
+            host.Prefix =
+            [
+                "setsid", "nsenter", .. network.Inside(host.Number),
+                "setpriv", "--inh-caps=-all", "--ambient-caps=-all", "--no-new-privs", "env", Mark, host.Mark,
+            ];
+        }
     }
 
     public string Root { get; } = Directory.CreateTempSubdirectory("prbp").FullName;
@@ -33,25 +35,20 @@ internal sealed class ProfileHosts : ICluster, IDisposable
 
     private string Mark => "PATRONI_RAFT_BENCH_CLUSTER=" + Root;
 
-    /// <summary>Both systems get the same timing.</summary>
-    public ProfileOptions OptionsFor(SystemUnderTest system, Timing timing)
-    {
-        var dynamic = new JsonObject
-        {
-            ["ttl"] = Settings.Number(timing.TtlSeconds), ["loop_wait"] = Settings.Number(timing.LoopWaitSeconds),
-            ["retry_timeout"] = Settings.Number(timing.RetryTimeoutSeconds),
-        };
-        var isPatroni = system == SystemUnderTest.Patroni;
-        return new() { Network = network, Dynamic = dynamic.ToJsonString(), StartOtherManager = isPatroni ? StartPatroni : null };
-    }
+    /// <summary>The number by which <see cref="Network"/> knows a node.</summary>
+    public static int NumberOf(HarnessNode node) => ((Host)node).Number;
+
+    /// <summary>Starts a further program on a host, and returns its process ID. It ends with the host.</summary>
+    public int Launch(HarnessNode node, string logName, params string[] command) =>
+        Product.StartProgramLogged(Root, Path.Combine(Root, logName + ".log"), [.. node.Prefix, .. command]).Id;
 
     /// <summary>The host neither answers nor archives any more. Its connections are not reset.</summary>
     public void Lose(HarnessNode node)
     {
         var lost = (Host)node;
-        Processes.StopAll(lost.Addresses.Mark, lost.Directory);
+        Processes.StopAll(lost.Mark, lost.Directory);
         network.Unplug(lost.Number);
-        Processes.KillAll(lost.Addresses.Mark, lost.Directory);
+        Processes.KillAll(lost.Mark, lost.Directory);
     }
 
     /// <summary>Copies the logs to the directory that bench/run saves.</summary>
@@ -68,46 +65,16 @@ internal sealed class ProfileHosts : ICluster, IDisposable
         Directory.Delete(Root, recursive: true);
     }
 
-    private string[] Enter(int number) => ["setsid", "nsenter", .. network.Inside(number), .. Processes.WithoutRights];
-
-    /// <summary>Adds the settings that <c>init</c> and <c>join</c> would write. etcd runs on the first three hosts.</summary>
-    private void StartPatroni(HarnessNode node, JsonObject profile)
+    private sealed class Host(string root, int number, NodeNetwork network)
+        : HarnessNode(root, $"node{number}", witness: false)
     {
-        NodeAddress[] store = [.. hosts.Take(3).Select(static host => host.Addresses)];
-        if (node == hosts[0]) PatroniEtcdCluster.StartEtcd(workplace, Root, store, one => Enter(Array.IndexOf(store, one) + 1));
-        var own = ((Host)node).Addresses;
-        var settings = JsonNode.Parse($$"""
-            {
-              "scope": "{{ProductionProfile.Scope}}", "name": "{{node.Name}}",
-              "etcd3": { "hosts": "{{string.Join(',', store.Select(static one => one.EtcdClient))}}" },
-              "restapi": { "listen": "{{own.Api}}", "connect_address": "{{own.Api}}" },
-              "bootstrap": { "initdb": [ "data-checksums", { "encoding": "UTF8" }, { "locale": "C.UTF-8" } ] },
-              "postgresql": {
-                "listen": "127.0.0.1,{{own.Postgres}}", "connect_address": "{{own.Postgres}}",
-                "data_dir": "{{node.DataDirectory}}", "bin_dir": "{{PostgresBinaries}}", "pgpass": "{{node.Directory}}/pgpass",
-                "basebackup": { "checkpoint": "fast" },
-                "authentication": {
-                  "superuser": { "username": "postgres" },
-                  "replication": { "username": "replicator", "password": "bench" },
-                  "rewind": { "username": "rewind_user", "password": "bench" }
-                }
-              }
-            }
-            """)!;
-        settings.Merge(profile);
-        File.WriteAllText(node.ClusterFile, settings.ToJsonString());
-        // Of the arguments "run FILE --name NAME", Patroni takes only the file.
-        node.Executable = ["sh", "-c", "exec \"$0\" \"$2\"", workplace.Patroni];
-        node.Start();
-    }
-
-    private sealed class Host(string root, int number, string address) : HarnessNode(root, $"node{number}", witness: false)
-    {
-        public int Number { get; } = number;
-        public override string Address => address;
+        public int Number => number;
+        public override string Address => network.Address(number);
         public override int ApiPort => 8008;
         public override int RaftPort => NodeNetwork.RaftPort;
         public override int PostgresPort => 5432;
-        public NodeAddress Addresses => new(Name, Directory, PostgresPort, ApiPort, RaftPort, EtcdClientPort) { Host = Address };
+
+        /// <summary>The variable that every process of this host has in its environment.</summary>
+        public string Mark => "PATRONI_RAFT_BENCH_NODE=" + Directory;
     }
 }

@@ -43,7 +43,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
     private async Task<Run> MeasureAsync(UpgradeContent content, string to, CancellationToken cancellation)
     {
         using var hosts = new ProfileHosts(workplace);
-        var options = hosts.OptionsFor(SystemUnderTest.PatroniRaft, Timing.PatroniLowest);
+        var options = new ProfileOptions { Network = hosts.Network };
         await using var profile = new ProductionProfile(hosts, options);
         try
         {
@@ -60,7 +60,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
             // The cluster, its proxies and its clients share the processors with both upgrades.
             var bare = await new BareUpgrade(workplace.PostgresBin, newPrograms).MeasureAsync(content);
             var primary = await FillAsync(profile, content);
-            hosts.Network.Limit(profile.Nodes.ToList().IndexOf(primary) + 1, megabits);
+            hosts.Network.Limit(ProfileHosts.NumberOf(primary), megabits);
 
             var (since, failed) = (Stopwatch.GetTimestamp(), profile.Writer.Failed);
             var printed = await new InitAndJoin(hosts, options).RunAsync(primary,

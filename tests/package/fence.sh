@@ -1,11 +1,11 @@
 # shellcheck shell=bash disable=SC2154,SC2317,SC2329
-# Sourced by run: the cluster of docs/production.md under systemd, for bench/production/fence.py.
+# Sourced by run: the cluster of docs/production.md under systemd, for tests/package/fence.py.
 
 prepare_fence_hosts() {
   local name
   boot_production_hosts --capability=CAP_IPC_LOCK --bind=/sys/kernel/tracing:/mnt/tracing || return
   for name in "${hosts[@]}"; do
-    as_client scp -q -F "$dir/ssh_config" "$root/bench/production/fence.py" "$root/tests/package/limits" "$name:" &&
+    as_client scp -q -F "$dir/ssh_config" "$root/tests/package/fence.py" "$root/tests/package/limits" "$name:" &&
       on "$name" 'sudo bash limits' || return
   done
 }

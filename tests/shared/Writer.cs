@@ -11,26 +11,22 @@ namespace Patroni.Raft.Tests.Shared;
 /// </summary>
 internal sealed partial class Writer : IAsyncDisposable
 {
-    private static readonly TimeSpan StandbyPause = TimeSpan.FromMilliseconds(10);
     private readonly CancellationTokenSource ending = new();
     private readonly SemaphoreSlim mayWrite;
     private readonly ConcurrentQueue<(long Row, long At)> acknowledged = new();
     private readonly ConcurrentQueue<string> failures = new();
     private readonly string[] sessions;
     private readonly TimeSpan pace;
-    private readonly bool waitsAtStandbys;
     private readonly Task work;
     private long acknowledgedCount, newest;
 
     /// <summary>Begins.</summary>
     /// <param name="sessions">The connection string of each session.</param>
     /// <param name="pace">The pause of a session after each row.</param>
-    /// <param name="waitsAtStandbys">Whether a session that is connected to a standby stays there, and writes as soon as that is promoted.</param>
-    public Writer(IEnumerable<string> sessions, TimeSpan pace, bool waitsAtStandbys = false)
+    public Writer(IEnumerable<string> sessions, TimeSpan pace)
     {
         this.sessions = [.. sessions];
         this.pace = pace;
-        this.waitsAtStandbys = waitsAtStandbys;
         mayWrite = new(this.sessions.Length);
         work = Task.WhenAll(this.sessions.Select(session => Task.Run(() => RunAsync(session))));
     }
@@ -118,7 +114,6 @@ internal sealed partial class Writer : IAsyncDisposable
     private async Task WriteAsync(NpgsqlCommand insert)
     {
         await mayWrite.WaitAsync(ending.Token);
-        TimeSpan pause = pace;
         try
         {
             long row = Interlocked.Increment(ref newest);
@@ -127,14 +122,10 @@ internal sealed partial class Writer : IAsyncDisposable
             acknowledged.Enqueue((row, Stopwatch.GetTimestamp()));
             Interlocked.Increment(ref acknowledgedCount);
         }
-        catch (PostgresException refused) when (waitsAtStandbys && refused.SqlState == PostgresErrorCodes.ReadOnlySqlTransaction)
-        {
-            pause = StandbyPause;
-        }
         finally
         {
             mayWrite.Release();
         }
-        await Task.Delay(pause, ending.Token);
+        await Task.Delay(pace, ending.Token);
     }
 }

@@ -37,7 +37,6 @@ internal sealed class BackupArchive
     }
 
     public string Repository => $"{directory}/repository";
-    public string ArchiveCommand => $"{directory}/pgbackrest --stanza=main archive-push %p";
     public string RestoreCommand => $"{directory}/pgbackrest --stanza=main archive-get %f %p";
 
     /// <summary>The command prefix with which an agent's own pgBackRest commands are delayed too.</summary>

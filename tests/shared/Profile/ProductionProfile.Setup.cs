@@ -1,5 +1,3 @@
-using System.Text.Json.Nodes;
-
 namespace Patroni.Raft.Tests.Shared;
 
 /// <content>Builds the profile, and stops the programs that it has added to the cluster.</content>
@@ -8,8 +6,7 @@ internal sealed partial class ProductionProfile
     private const int ReplayMillisecondsPerWalPage = 20;
     private readonly Stack<object> owned = new();
 
-    /// <summary>Null if another HA manager runs the nodes.</summary>
-    private InitAndJoin? Commands => options.StartOtherManager is null ? new(cluster, options) : null;
+    private InitAndJoin Commands => new(cluster, options);
 
     /// <summary>The same path on all nodes. Each node mounts its own directory there.</summary>
     private string Tablespace => Path.Combine(cluster.Root, "tablespace");
@@ -23,21 +20,17 @@ internal sealed partial class ProductionProfile
         Authority authority = await Authority.CreateAsync(Path.Combine(cluster.Root, "tls"));
         (string certificate, string key) = await authority.IssueAsync("server", Scope, "serverAuth",
             addresses: [proxyAddress, .. Nodes.Select(static node => node.Address)]);
-        var tls = new TlsFiles(certificate, key, authority.Certificate);
 
         await PrepareHostsAsync();
         HarnessNode first = Nodes[0];
-        if (Commands is not null)
-        {
-            await Commands.PrepareAsync(first);
-            tls = tls with { Authority = Path.Combine(cluster.Root, "ca.crt") };
-            File.Copy(Path.Combine(first.RaftDirectory, "tls", "ca.crt"), tls.Authority);
-        }
+        await Commands.PrepareAsync(first);
+        var tls = new TlsFiles(certificate, key, Path.Combine(cluster.Root, "ca.crt"));
+        File.Copy(Path.Combine(first.RaftDirectory, "tls", "ca.crt"), tls.Authority);
         foreach (HarnessNode node in Nodes) Rest.Trust(node.ApiUrl, tls.Authority, ProfileSettings.ApiUser, ProfileSettings.ApiPassword);
         Proxy = Own(await Haproxy.StartAsync(cluster, tls.Authority, address: proxyAddress));
         Pooler = Own(await PgBouncer.StartAsync(cluster, Proxy.WritePort, address: proxyAddress, tls: tls));
 
-        await StartNodeAsync(first, tls);
+        await StartNodeAsync(first);
         await Wait.UntilAsync("the logical slot on the first primary", async () => await first.IsPrimaryAsync()
             && await first.TrySqlAsync($"SELECT confirmed_flush_lsn IS NOT NULL {FromSlot}") is true);
         await CreateTablesAsync(first);
@@ -47,8 +40,8 @@ internal sealed partial class ProductionProfile
         Writer = Own(new Writer([$"{Pooler.ConnectionString};Cancellation Timeout=-1"], TimeSpan.FromMilliseconds(10)));
         foreach (HarnessNode node in Nodes.Skip(1))
         {
-            if (Commands is not null) await Commands.PrepareAsync(node);
-            await StartNodeAsync(node, tls);
+            await Commands.PrepareAsync(node);
+            await StartNodeAsync(node);
             // join checks the ports of all members, so a restart for the slot copy must be over.
             await SettleAsync(absent: [.. Nodes.SkipWhile(other => other != node).Skip(1)]);
         }
@@ -78,8 +71,7 @@ internal sealed partial class ProductionProfile
         {
             MountNamespace mounts = Own(new MountNamespace());
             await mounts.MountAsync(Directory.CreateDirectory(node.DataDirectory + "-tablespace").FullName, Tablespace);
-            string[] backup = Commands is null ? Archive.Configure(node.Name, node.DataDirectory, node.Directory, node.PostgresPort) : Archive.Delayed;
-            node.Prefix = [.. mounts.Prefix, .. node.Prefix, .. backup];
+            node.Prefix = [.. mounts.Prefix, .. node.Prefix, .. Archive.Delayed];
             node.ClusterFile = Path.Combine(cluster.Root, node.Name + ".yml");
             node.ApiScheme = "https";
         }
@@ -87,26 +79,11 @@ internal sealed partial class ProductionProfile
         if (options is { MaximumLatency: > 0, Network: { } network }) sites = Own(new SiteDelay(network, [1, 2], [3, 4]));
     }
 
-    private Task StartNodeAsync(HarnessNode node, TlsFiles tls)
-    {
-        JsonObject shared = ProfileSettings.Shared(options);
-        string site = Nodes.Take(2).Contains(node) ? "east" : "west";
-        if (options.StartOtherManager is not { } start)
-            return Commands!.StartAsync(node, site, shared, Pooler);
-        shared.Merge(ProfileSettings.ByHand(tls, Archive));
-        shared.Merge(ProfileSettings.Own(node));
-        start(node, shared);
-        return Task.CompletedTask;
-    }
+    private Task StartNodeAsync(HarnessNode node) =>
+        Commands.StartAsync(node, Nodes.Take(2).Contains(node) ? "east" : "west", ProfileSettings.Shared(options), Pooler);
 
     private async Task SetUpBackupsAsync(HarnessNode primary)
     {
-        if (Commands is null)
-        {
-            await Archive.RunAsync(primary.Prefix, "stanza-create");
-            await BackUpAsync();
-            return;
-        }
         await Commands.RunAsync(primary, ["backup", "setup", "--repo", Archive.Repository, "--retention", "9999", "-c", primary.ClusterFile]);
         // A run must not depend on the time of day.
         await PatchAsync("""{ "backup": { "schedule": null, "full_schedule": null, "verify_schedule": null } }""");

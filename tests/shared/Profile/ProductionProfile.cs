@@ -53,7 +53,7 @@ internal sealed partial class ProductionProfile(ICluster cluster, ProfileOptions
     public async Task BackUpAsync()
     {
         HarnessNode primary = await PrimaryAsync();
-        await (Commands?.RunAsync(primary, ["backup", "now", "--full", "-c", primary.ClusterFile]) ?? Archive.RunAsync(primary.Prefix, "backup", "--type=full"));
+        await Commands.RunAsync(primary, ["backup", "now", "--full", "-c", primary.ClusterFile]);
         Archive.UseNewestBackup();
     }
 
@@ -104,7 +104,7 @@ internal sealed partial class ProductionProfile(ICluster cluster, ProfileOptions
         HarnessNode[] present = [.. Nodes.Except(absent)];
         HarnessNode primary = await new ProfileHealth(present, hurries: Slowness.Checkpoint == 0).WaitAsync(Deadline);
         await Writer.MoreAsync(5, Deadline);
-        if (options.StartOtherManager is null) await Events.FetchAsync(primary);
+        await Events.FetchAsync(primary);
         return primary;
     }
 }

@@ -57,9 +57,6 @@ internal sealed class ProfileHealth(HarnessNode[] nodes, bool hurries)
     {
         { } json when json["slots"] is JsonArray slots =>
             slots.Any(static slot => (string?)slot!["name"] == ProductionProfile.Slot && (bool?)slot["ready"] == true),
-        // Patroni answers every path with its status, and does not show whether a copy is ready.
-        { } json when json["patroni"] is not null =>
-            await node.TrySqlAsync("SELECT true FROM pg_replication_slots WHERE slot_type = 'logical'") is true,
         _ => false,
     };
 }

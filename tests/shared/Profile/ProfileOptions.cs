@@ -1,5 +1,3 @@
-using System.Text.Json.Nodes;
-
 namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>The choices that the production profile leaves to a test.</summary>
@@ -19,7 +17,4 @@ internal sealed record ProfileOptions
 
     /// <summary>JSON that is merged into the configuration file of the node that creates the cluster.</summary>
     public string FirstNode { get; init; } = "{}";
-
-    /// <summary>Starts a node with the given settings under another HA manager, without <c>init</c> and <c>join</c>.</summary>
-    public Action<HarnessNode, JsonObject>? StartOtherManager { get; init; }
 }

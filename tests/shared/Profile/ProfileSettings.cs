@@ -2,19 +2,24 @@ using System.Text.Json.Nodes;
 
 namespace Patroni.Raft.Tests.Shared;
 
-/// <summary>The settings of the profile that Patroni understands too.</summary>
+/// <summary>What the profile adds to the files of <c>init</c> and <c>join</c>.</summary>
 internal static class ProfileSettings
 {
     public const string ApiUser = "admin", ApiPassword = "only-for-the-production-profile";
+
+    /// <summary>The passwords that the harness knows.</summary>
+    public static JsonObject Logins() => JsonNode.Parse($$"""
+        {
+          "restapi": { "authentication": { "username": "{{ApiUser}}", "password": "{{ApiPassword}}" } },
+          "postgresql": { "authentication": { "superuser": { "password": "{{HarnessNode.SuperuserPassword}}" } } }
+        }
+        """)!.AsObject();
 
     /// <summary>The same on all nodes.</summary>
     public static JsonObject Shared(ProfileOptions options)
     {
         JsonObject settings = JsonNode.Parse($$"""
             {
-              "restapi": {
-                "authentication": { "username": "{{ApiUser}}", "password": "{{ApiPassword}}" }
-              },
               "bootstrap": {
                 "dcs": {
                   "slots": {
@@ -33,43 +38,13 @@ internal static class ProfileSettings
                     ]
                   }
                 }
-              },
-              "postgresql": {
-                "authentication": {
-                  "superuser": { "password": "{{HarnessNode.SuperuserPassword}}" }
-                }
               }
             }
             """)!.AsObject();
         JsonNode dynamic = settings["bootstrap"]!["dcs"]!;
         dynamic.Merge(JsonNode.Parse(options.Dynamic)!);
+        settings.Merge(Logins());
         return settings;
-    }
-
-    /// <summary>What <c>init</c> and <c>backup setup</c> would configure, as far as Patroni knows it.</summary>
-    public static JsonNode ByHand(TlsFiles tls, BackupArchive archive)
-    {
-        string verified = $$""" "sslmode": "verify-ca", "sslrootcert": "{{tls.Authority}}" """;
-        return JsonNode.Parse($$"""
-            {
-              "restapi": { "certfile": "{{tls.Certificate}}", "keyfile": "{{tls.Key}}", "cafile": "{{tls.Authority}}" },
-              "bootstrap": {
-                "dcs": {
-                  "synchronous_mode": "quorum",
-                  "postgresql": {
-                    "parameters": {
-                      "ssl": "on", "ssl_cert_file": "{{tls.Certificate}}", "ssl_key_file": "{{tls.Key}}",
-                      "archive_mode": "on", "archive_command": "{{archive.ArchiveCommand}}", "archive_timeout": 60
-                    },
-                    "recovery_conf": { "restore_command": "{{archive.RestoreCommand}}" }
-                  }
-                }
-              },
-              "postgresql": {
-                "authentication": { "superuser": { {{verified}} }, "replication": { {{verified}} }, "rewind": { {{verified}} } }
-              }
-            }
-            """)!;
     }
 
     /// <summary>Different on each node.</summary>

@@ -48,13 +48,16 @@ internal sealed class PgBouncer : IAsyncDisposable
         }
         await File.WriteAllTextAsync($"{name}.ini", text);
         await File.WriteAllTextAsync(users, $"\"{Admin}\" \"{AdminPassword}\"\n\"postgres\" \"{HarnessNode.SuperuserPassword}\"\n");
+        Process process = Product.StartProgramLogged(cluster.Root, $"{name}.log", Command($"{name}.ini"));
+        return new(process, address, port, sharedPort is null ? address : name);
+    }
+
+    /// <summary>The command that runs PgBouncer with a file. Its libraries come with it where the machine lacks them.</summary>
+    public static string[] Command(string file)
+    {
         string root = Environment.GetEnvironmentVariable("PGBOUNCER_SERVER") is { Length: > 0 } given ? given : "/";
-        // Its libraries come with it where the machine lacks them.
         string libraries = Path.Combine(root, "usr/lib/x86_64-linux-gnu");
-        ProcessStartInfo start = Product.Prepare(cluster.Root, "/bin/sh",
-            ["-c", "log=$1; shift; exec env \"$@\" >>\"$log\" 2>&1 </dev/null", "sh", $"{name}.log", $"LD_LIBRARY_PATH={libraries}",
-                Path.Combine(root, "usr/sbin/pgbouncer"), $"{name}.ini"]);
-        return new(Process.Start(start)!, address, port, sharedPort is null ? address : name);
+        return ["env", $"LD_LIBRARY_PATH={libraries}", Path.Combine(root, "usr/sbin/pgbouncer"), file];
     }
 
     /// <summary>The section <c>pooler</c> of the nodes that know these poolers.</summary>
