@@ -27,6 +27,7 @@ internal sealed class GeneratedProxy(GuideCluster cluster)
 
     public async Task StartAsync()
     {
+        Host.Prefix = [.. Host.Prefix, .. PgBouncer.Prefix()];
         string token = (await cluster.RunAsync(await cluster.HealthyAsync(), "token")).Trim();
         await new InitAndJoin(cluster.Hosts, new()).RunAsync(Host,
             ["proxy", "setup", token, "--pgbouncer", "--directory", Host.Directory]);
@@ -36,7 +37,7 @@ internal sealed class GeneratedProxy(GuideCluster cluster)
 
     public async Task StartPoolerAsync(string file)
     {
-        cluster.Hosts.Launch(Host, "pgbouncer", PgBouncer.Command(file));
+        cluster.Hosts.Launch(Host, "pgbouncer", "pgbouncer", file);
         await Wait.UntilAsync("the pool to serve", async () =>
             (await Shell.RunAsync(cluster.Workplace.Program("psql"), ["-Xwc", "SELECT", Conninfo])).ExitCode == 0);
     }

@@ -48,16 +48,17 @@ internal sealed class PgBouncer : IAsyncDisposable
         }
         await File.WriteAllTextAsync($"{name}.ini", text);
         await File.WriteAllTextAsync(users, $"\"{Admin}\" \"{AdminPassword}\"\n\"postgres\" \"{HarnessNode.SuperuserPassword}\"\n");
-        Process process = Product.StartProgramLogged(cluster.Root, $"{name}.log", Command($"{name}.ini"));
+        Process process = Product.StartProgramLogged(cluster.Root, $"{name}.log", [.. Prefix(), "pgbouncer", $"{name}.ini"]);
         return new(process, address, port, sharedPort is null ? address : name);
     }
 
-    /// <summary>The command that runs PgBouncer with a file. Its libraries come with it where the machine lacks them.</summary>
-    public static string[] Command(string file)
+    /// <summary>The command prefix with which PgBouncer and its libraries are found.</summary>
+    public static string[] Prefix()
     {
         string root = Environment.GetEnvironmentVariable("PGBOUNCER_SERVER") is { Length: > 0 } given ? given : "/";
         string libraries = Path.Combine(root, "usr/lib/x86_64-linux-gnu");
-        return ["env", $"LD_LIBRARY_PATH={libraries}", Path.Combine(root, "usr/sbin/pgbouncer"), file];
+        string? path = Environment.GetEnvironmentVariable("PATH");
+        return ["env", $"LD_LIBRARY_PATH={libraries}", $"PATH={Path.Combine(root, "usr/sbin")}:{path}"];
     }
 
     /// <summary>The section <c>pooler</c> of the nodes that know these poolers.</summary>
