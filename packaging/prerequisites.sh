@@ -103,6 +103,31 @@ require_cross_linker() {
 
 require_rpmbuild() { command -v rpmbuild >/dev/null || require_package rpmbuild rpm; }
 
+require_repository_tools() {
+  local tool missing=()
+  for tool in gpg:gnupg gpg-agent:gnupg apt-ftparchive:apt-utils createrepo_c:createrepo-c rpmsign:rpm; do
+    command -v "${tool%:*}" >/dev/null || missing+=("${tool#*:}")
+  done
+  [ ${#missing[@]} = 0 ] || require_package "the tools for signed repositories" "${missing[@]}"
+}
+
+# signing_key NAME: prints the fingerprint of the one secret key in gpg's keyring that has this name or fingerprint.
+signing_key() {
+  local found
+  found=$(gpg --list-secret-keys --with-colons -- "$1" 2>/dev/null | awk -F: 'last == "sec" { print $10 } { last = $1 }') || true
+  [ "$(wc -w <<<"$found")" = 1 ] ||
+    fail "gpg has no secret key '$1', or several; name a fingerprint from 'gpg --list-secret-keys', or import the key"
+  printf '%s\n' "$found"
+}
+
+# running_agents_check ROOT: prints the script that both packages run before they change a file.
+running_agents_check() {
+  local previous
+  previous=$(sed -n 's/.* PreviousRelease = "\(.*\)";$/\1/p' "$1/src/StateMachine/Values/FeatureLevels.cs")
+  [ -n "$previous" ] || fail "FeatureLevels.cs does not name the PreviousRelease"
+  sed "s/@PREVIOUS_RELEASE@/$previous/" "$1/packaging/running-agents.sh"
+}
+
 # Prints the directory of the PostgreSQL server binaries: $PG_BIN_DIR, version 15, else the newest of 12 and up.
 find_postgres_bin() {
   local dir version best=

@@ -20,6 +20,6 @@
 - name: Install the RPM
   ansible.builtin.dnf:
     name: /var/cache/patroni-raft/{{ patroni_raft_package | basename }}
-    # packaging/release does not sign the RPM.
+    # The RPM comes from the control node, and packaging/release signs it only with --key.
     disable_gpg_check: true
   when: patroni_raft_package.endswith('.rpm')
