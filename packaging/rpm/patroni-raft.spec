@@ -1,4 +1,5 @@
-# packaging/rpm/build defines the archive_* macros. The RPM contains the binary of the archive unchanged.
+# packaging/rpm/build defines the archive_* macros and running_agents_check.
+# The RPM contains the binary of the archive unchanged.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
@@ -16,7 +17,7 @@ License: MIT
 Group: Applications/Databases
 # The runtime loads OpenSSL on demand, so rpmbuild does not find this dependency.
 Requires: libssl.so.3()(64bit)
-Requires(pre): /usr/sbin/useradd
+Requires(pre): /usr/sbin/useradd, coreutils, grep
 Requires(post): coreutils
 Requires(preun): coreutils
 # From version 4.19 on, rpmbuild makes the group of /etc/patroni-raft a dependency. The script below creates the group.
@@ -47,6 +48,8 @@ gzip -n9 <man/patronictl.1 >%{buildroot}%{_mandir}/man1/patroni-raft-patronictl.
 cp -R README.md CHANGELOG.md docs examples %{buildroot}%{documents}
 
 %pre
+%include %{running_agents_check}
+
 # PostgreSQL's RPMs give this user the id 26 and this home directory. The package that comes first creates the user.
 if ! getent passwd postgres >/dev/null; then
   groupadd --system --force --gid 26 postgres

@@ -27,6 +27,12 @@ upgrade_keeps_agent() {
   rpm --reinstall --nodeps /new.rpm && [ "$(agent "$leader")" = "$before" ] && [ -x /usr/bin/patronictl ]
 }
 
+# The script gets the check of a release that follows 99.0.0.
+rpm_refuses_to_skip() {
+  rpm --query --queryformat '%{PREIN}' --package /new.rpm | sed 's/^previous=.*/previous=99.0.0/' >/tmp/pre &&
+    ! sh /tmp/pre 2 2>/tmp/refusal && grep 'from version 99.0.0' /tmp/refusal
+}
+
 removal_keeps_data() {
   rpm --erase --nodeps patroni-raft && ! pgrep -x postgres && [ ! -L /usr/bin/patronictl ] &&
     [ -s "/etc/patroni-raft/$leader.yml" ] && [ -s "/var/lib/postgresql/$leader/PG_VERSION" ]
@@ -46,6 +52,7 @@ if [ -f /new.rpm ]; then
   held 'its unit starts the node' systemctl start "patroni-raft@$leader"
   held 'the node leads' until_holds answers "$leader" primary
   held 'an upgrade of the RPM leaves the agent running' upgrade_keeps_agent
+  held 'an RPM that skips a release is refused beside the agent' rpm_refuses_to_skip
   held 'the removal of the RPM stops PostgreSQL, and keeps data and configuration' removal_keeps_data
   held 'the RPM creates the user postgres if it is missing' creates_user
 else
