@@ -30,6 +30,7 @@ public static class ReplicatedState
                 Leadership = lifecycle.Deserialize(Json.Leadership)!,
                 SystemIdentifier = ulong.TryParse(state.Initialize, out ulong identifier) ? identifier : 0,
                 Generation = state.Generation,
+                FeatureLevel = state.FeatureLevel,
                 AppliedIndex = state.Revision,
                 Config = new(SettingJson.Write(config), state.ConfigVersion),
                 Sync = sync.Deserialize(Json.SyncState)!,

@@ -16,6 +16,8 @@ internal static class HelpDetails
         "doctor" => "The exit status is 1 if a check fails. Warnings do not change the exit status.",
         "harden" => "A parameter that you have set stays. The command can be repeated after an interruption. "
             + "The exit status is 1 if a change is blocked, or if --check finds a difference.",
+        "restart-agent" => "--all restarts the witnesses first and the leader last, and says when a downgrade becomes impossible. "
+            + "It stops if a node is unhealthy or gets another version, and can then be repeated.",
         "run" => "SIGHUP reloads the configuration. SIGTERM stops PostgreSQL and releases the lease.",
         "witness" => "With a witness, a cluster of two PostgreSQL nodes survives the loss of one node.",
         "migrate" => "--check reports how each setting is migrated, and exits with 1 if a setting must be corrected. "

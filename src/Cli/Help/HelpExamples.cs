@@ -23,6 +23,7 @@ internal static class HelpExamples
         "harden --check",
         "harden",
         "restart-agent node1",
+        "restart-agent --all",
         "stop-cluster --force",
         "start-cluster",
         "run /etc/patroni-raft/main.yml",

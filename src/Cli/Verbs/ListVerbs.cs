@@ -77,10 +77,29 @@ internal static class ListVerbs
                 bool isForPeople = format(parsed) is MemberFormat.Pretty or MemberFormat.Topology && !terminal.PrintsAsPatroni;
                 ExplainResponse? told =
                     isForPeople ? await cluster.Api.TryReadAsync<ExplainResponse>(cluster.Api.Nodes[0], "/explain?limit=0", stop) : null;
+                string older = isForPeople ? await OlderAgentsAsync(cluster.Api, stop) : "";
                 return (timestamp(parsed) ? DateTime.Now.ToString("yyyy-MM-dd HH:mm:ss\n", CultureInfo.InvariantCulture) : "")
-                    + MemberTable.Render(view, terminal, format(parsed), extended(parsed), site(parsed), SituationText.Read(told?.Now));
+                    + MemberTable.Render(view, terminal, format(parsed), extended(parsed), site(parsed), SituationText.Read(told?.Now))
+                    + older;
             }
         });
         return command;
+    }
+
+    /// <summary>The command line makes this comparison, because an agent of the previous release knows only its own version.</summary>
+    private static async Task<string> OlderAgentsAsync(ApiClient api, CancellationToken cancellation)
+    {
+        try
+        {
+            AgentSurvey survey = await AgentSurvey.TakeQuicklyAsync(api, cancellation);
+            return survey.Rollout.Older.IsEmpty ? ""
+                : $" Agents that are older than the installed version {ProgramVersion.Current}: {survey.OlderAgents}\n"
+                    + " Install that version on every node, and run 'patroni-raft restart-agent --all'.\n";
+        }
+        catch (CliException)
+        {
+            // Patroni has no such state, and the members are worth showing without it.
+            return "";
+        }
     }
 }

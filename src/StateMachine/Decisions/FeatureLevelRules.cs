@@ -20,7 +20,7 @@ public static class FeatureLevelRules
     /// <param name="old">The members whose last report is from before the previous release.</param>
     public static string Advice(IEnumerable<NodeName> old) =>
         $"a version before {PreviousRelease} last ran on {string.Join(", ", old)}. Upgrade every agent to {PreviousRelease} first, and "
-        + "remove the members that stay down. Alternatively, stop all agents and upgrade them together. See docs/upgrades.md";
+        + "remove the members that stay down. Alternatively, stop all agents and upgrade them together. See CHANGELOG.md";
 
     /// <summary>Whether this node needs <see cref="RaftObservation.AgentLevels"/>.</summary>
     public static bool NeedsAgentLevels(ClusterState state, bool leadsGroup) =>
