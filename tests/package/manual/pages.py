@@ -220,7 +220,9 @@ def connecting(walk):
 
 
 def upgrades(walk):
-    walk.section('Upgrade the agent', replace={'./patroni-raft_VERSION': '--reinstall -y ~admin/patroni-raft_new'})
+    walk.section('Upgrade the agent', replace={
+        'apt update\napt upgrade': 'apt install --reinstall -y ~admin/patroni-raft_new_amd64.deb'})
+    walk.section('Restart one agent')
     walk.lead_on('node1')
     version = walk.do("psql -XAtc 'SHOW server_version' | cut -d' ' -f1", user='postgres')
     walk.section('PostgreSQL minor upgrade', replace={'15.19': version})
