@@ -28,7 +28,8 @@ def transcript(text):
 
 def captured(path, beginning):
     """The lines of the captured output that a file shows in a text block with this beginning."""
-    (block,) = re.findall(f'^```text\n({re.escape(beginning)}.*?)^```$', path.read_text(), re.MULTILINE | re.DOTALL)
+    blocks = re.findall('^ *```text\n(.*?)^ *```$', path.read_text(), re.MULTILINE | re.DOTALL)
+    (block,) = [block for block in blocks if block.lstrip().startswith(beginning)]
     return block.splitlines()
 
 
