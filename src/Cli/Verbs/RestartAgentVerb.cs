@@ -84,14 +84,24 @@ internal sealed class RestartAgentVerb(ApiClient api, int seconds, TextWriter ou
         RolloutStep? shown = null;
         for (var waited = Stopwatch.StartNew(); ; await Task.Delay(Pause, cancellation))
         {
-            AgentSurvey survey = await AgentSurvey.TakeAsync(api, cancellation);
+            bool isPatient = restarted.Count > 0 && waited.Elapsed.TotalSeconds < seconds;
+            AgentSurvey survey;
+            try
+            {
+                survey = await AgentSurvey.TakeAsync(api, cancellation);
+            }
+            catch (CliException) when (isPatient)
+            {
+                // The only node that this command can reach may be the one that has just started.
+                continue;
+            }
+
             if (survey.Denial is { } denial) throw new CliException(denial);
             RolloutStep step = survey.Rollout.Next(restarted);
             if (step is RolloutStep.Restart or RolloutStep.Finished) return (survey, step);
             if (step is RolloutStep.NewerAgent(var newer)) throw DifferentVersion(newer);
             var (cause, advice) = Explain(step, survey);
-            if (restarted.Count == 0 || waited.Elapsed.TotalSeconds >= seconds)
-                throw new CliException($"The upgrade of the agents has stopped, because {cause}. {advice}");
+            if (!isPatient) throw new CliException($"The upgrade of the agents has stopped, because {cause}. {advice}");
             if (step == shown || waited.Elapsed < ClusterClient.UsualPatience) continue;
             output.WriteLine($"Waiting, because {cause}");
             shown = step;
