@@ -99,11 +99,23 @@ rebuilds_from_the_repository() {
   follow restore.md 'The whole site is lost. What must I have kept, and how do I rebuild?' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
 }
 
+# Debian 13 has pgx 5, and current versions of Django and Rails. manual/applications.py runs them.
+# shellcheck disable=SC2034 # debian reads the suite.
+install_frameworks() {
+  local suite=trixie
+  [ ! -d "$dir/frameworks" ] || return 0
+  debian frameworks python3-django,python3-psycopg,ruby-activerecord,ruby-pg,golang-go,golang-github-jackc-pgx-v5-dev
+  mkdir "$dir/frameworks" && tar -C "$dir/frameworks" --numeric-owner -xpf "$base/frameworks.tar" &&
+    patiently npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$dir/frameworks/app" \
+      {prisma,@prisma/client,@prisma/adapter-pg}@7.10.1
+}
+
 # walk_the_manual SERIES TITLE [OPTION]: runs the chosen walks of a series of cases.
 walk_the_manual() {
   local name walk=(python3 -B "$root/tests/package/manual/walk.py")
   for name in $("${walk[@]}" --list); do
     is_chosen "$1/$name" || continue
+    [ "$name" != frameworks ] || held 'the frameworks are installed' install_frameworks
     held "the walk $name works $2" as_client "${walk[@]}" "$dir" "$name" "${@:3}"
   done
 }

@@ -33,6 +33,12 @@ def captured(path, beginning):
     return block.splitlines()
 
 
+def example(page, heading):
+    """The first block below a heading, in any language, with the addresses of the test network."""
+    block = re.search(f'^#+ {re.escape(heading)}\n.*?^```\\w+\n(.*?)^```$', (DOCS / page).read_text(), re.M | re.S)
+    return block[1].replace('10.0.0.', '10.34.0.')
+
+
 def mentions(page, command):
     """Whether the text of a page gives this command."""
     return f'`{command}`' in ' '.join((DOCS / page).read_text().split())

@@ -1,4 +1,5 @@
 """The walks through the pages. A walk begins with node1 as the primary, and undoes settings that others depend on."""
+import applications
 from cluster import HOSTS, until
 from markdown import DOCS, captured
 
@@ -213,11 +214,60 @@ def tuning(walk):
     await_setting(walk, 'shared_buffers', '-v 128MB')
 
 
+def require_reader(cluster, target):
+    def as_reader(statement, options=''):
+        return cluster.run(f"cd /home/admin && PGPASSWORD=secret psql -XAtc '{statement}' "
+                           f"'{target} user=reader dbname=app {options}' 2>&1 || true").strip()
+
+    def reads_on_a_standby():
+        assert as_reader('SELECT report.id, pg_is_in_recovery() FROM report, visits LIMIT 1') == '7|t'
+
+    cluster.run('patroni-raft tls show 2>/dev/null >/home/admin/ca.crt')
+    cluster.sql('CREATE TABLE report AS SELECT 7 AS id')
+    until(reads_on_a_standby)
+    assert 'permission denied' in as_reader('DELETE FROM report', 'target_session_attrs=primary')
+
+
 def connecting(walk):
     walk.section('Which connection string to use')
     walk.section('Multi-host URI')
     walk.section('Drivers')
     walk.section('Virtual IP')
+    printed = walk.section('Readers', replace={'sudo -iu': 'yes secret | head -n 2 | sudo -iu'})
+    walk.call(lambda running: require_reader(running.cluster, printed.splitlines()[-1]))
+
+
+def frameworks(walk):
+    def lose_primary():
+        kill_primary(walk)
+        walk.do(f'systemctl start {UNIT}')
+
+    walk.call(lambda running: applications.survive(running.cluster, lose_primary))
+
+
+def exporter(walk):
+    heading, metrics = 'How do I monitor PostgreSQL itself?', 'curl -s http://localhost:9187/metrics'
+    walk.section(heading, 0)
+    for host in HOSTS:
+        walk.section(heading, 1, host=host)
+        walk.until(f"{metrics} | grep -x 'pg_up 1'", host=host)
+        walk.section(heading, 2, host=host)
+        walk.do(f"{metrics} | grep '^pg_stat_database_xact_commit.*\"app\"'", host=host)
+        walk.do("psql -h /run/postgresql app -c 'TABLE visits' 2>&1 | grep 'permission denied'", host=host,
+                user='prometheus')
+        walk.do('systemctl stop prometheus-postgres-exporter', host=host)
+
+
+def staging(walk):
+    """The copy shares a host with the original, so it needs other ports."""
+    ports = {'--from-cluster main': '--from-cluster main --port 5442 --api-port 8018 --raft-port 7018'}
+    for edition in ('first', 'refreshed'):
+        walk.do(f"psql app -c 'CREATE TABLE {edition} ()' && patroni-raft backup now", user='postgres')
+        walk.section('Make a copy for a test', host='node3', replace=ports)
+        walk.do(f"psql -p 5442 app -c 'DROP TABLE {edition}'", host='node3', user='postgres')
+        walk.section('Delete or refresh a copy', host='node3')
+        walk.do("! find /etc /var/lib/patroni-raft /var/lib/postgresql -name '*staging*' | grep .", host='node3')
+        walk.do(f"psql app -c 'DROP TABLE {edition}'", user='postgres')
 
 
 def upgrades(walk):
@@ -402,6 +452,7 @@ PAGES = {
     secrets: 'security.md', sites: 'topologies.md', slots: 'settings.md', synchronous: 'failover.md',
     backup: 'backup.md', failover: 'failover.md', upgrades: 'upgrades.md', topologies: 'topologies.md',
     connecting: 'connecting.md', restore_table: 'restore.md', point_in_time_recovery: 'restore.md',
+    frameworks: 'connecting.md', exporter: 'monitoring.md', staging: 'restore.md',
     tuning: 'settings.md', wal_archive: 'backup.md', major_upgrade: 'upgrades.md',
 }
 WALKS = {steps.__name__.replace('_', '-'): steps for steps in PAGES}

@@ -23,11 +23,13 @@ class Outline:
         self.page, self.sections, self.covered = page, markdown.sections(page), set()
 
     def section(self, heading, block=None, **options):
-        """Runs the blocks below a heading, or the one with this index."""
+        """Runs the blocks below a heading, or the one with this index. Returns the output of the last command."""
+        output = ''
         for index in range(len(self.sections[heading])) if block is None else [block]:
             self.covered.add((heading, index))
             for command, shown in self.sections[heading][index]:
-                self.do(command, shown=shown, **options)
+                output = self.do(command, shown=shown, **options)
+        return output
 
     def text(self, command, **options):
         """Runs a command that the page gives within a sentence."""
