@@ -87,6 +87,7 @@ nav:
       - Lease and fencing: contributing/lease-and-fencing.md
       - PostgreSQL management: contributing/postgres.md
       - Testing: contributing/testing.md
+      - Benchmark methods: contributing/benchmarks.md
       - Time limits: contributing/time-limits.md
       - Design decisions:
           - contributing/decisions/README.md

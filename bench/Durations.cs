@@ -10,6 +10,8 @@ internal sealed class Durations(IEnumerable<TimeSpan> times)
     /// <summary>Two cells.</summary>
     public string MedianAndMaximum => Count == 0 ? "- | -" : $"{Median:0.00} s | {seconds[^1]:0.00} s";
 
+    public string Milliseconds => Median < 0.01 ? $"{1000 * Median:0.0} ms" : $"{1000 * Median:#,0} ms";
+
     private double Median => (seconds[(Count - 1) / 2] + seconds[Count / 2]) / 2;
 
     /// <summary>The ratio of the medians.</summary>

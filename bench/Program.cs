@@ -10,12 +10,15 @@ using Patroni.Raft.Bench.Upgrade;
 const string Usage = """
     Usage: bench/run [--only MODE] [OPTIONS]
 
-    Measures Patroni.Raft on this machine and prints a Markdown table. docs/benchmarks.md has the methods.
+    Measures Patroni.Raft on this machine and prints a Markdown table.
+    docs/contributing/benchmarks.md has the methods.
 
     commands (the default): time, processor time and memory of every command and route, at two sizes
       --sizes NAME=N,...          changes the usual size: databases, tables, roles, rules, files, wal, backups
       --factor N                  how many times larger the second cluster is (default 10; 1 omits it)
       --rows TEXT,...             only the rows that begin with one of these texts, with the rows on which they depend
+
+    patronictl: the commands and routes that Patroni has too, beside Patroni
 
     archiving: how fast a backlog of WAL reaches an S3 mock
       --segments N                size of the backlog (default 48)
@@ -97,6 +100,9 @@ async Task<bool> MeasureAsync(string mode)
         case "commands":
             return await new CallTable(workplace, Sizes.Usual.With(values.GetValueOrDefault("sizes")), Number("factor", 10))
                 .PrintAsync(values.GetValueOrDefault("rows")?.Split(','), stop.Token);
+        case "patronictl":
+            await new PatronictlTable(workplace).PrintAsync().WaitAsync(stop.Token);
+            return true;
         case "archiving":
             await new ArchivingTable(workplace, Number("segments", 48), Number("runs", 3)).PrintAsync(stop.Token);
             return true;

@@ -8,7 +8,7 @@ internal static class Profile
 {
     /// <summary>
     /// The settings of the agents, which an adopted server gets too. The lease is the shortest that outlasts a snapshot
-    /// which freezes the primary's disk for 7 s. See docs/benchmarks.md.
+    /// which freezes the primary's disk for 7 s: it must cover the freeze, <c>loop_wait</c> and a margin of 0.5 s.
     /// </summary>
     public static SettingMap Cluster { get; } = DefaultReplication.Profile.Merge(
         Map(("ttl", Number(9)), ("loop_wait", Number(1)), ("primary_recovery_timeout", Number(15))));
