@@ -99,16 +99,20 @@ rebuilds_from_the_repository() {
   follow restore.md 'The whole site is lost. What must I have kept, and how do I rebuild?' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
 }
 
-# Debian 13 has pgx 5, and current versions of Django and Rails. manual/applications.py runs them.
-# shellcheck disable=SC2034 # debian reads the suite.
-install_frameworks() {
-  local suite=trixie
+# Debian forky has pgx 5, and current versions of Django and Rails. manual/applications.py runs them.
+install_frameworks() (
+  local package
   [ ! -d "$dir/frameworks" ] || return 0
-  debian frameworks python3-django,python3-psycopg,ruby-activerecord,ruby-pg,golang-go,golang-github-jackc-pgx-v5-dev
-  mkdir "$dir/frameworks" && tar -C "$dir/frameworks" --numeric-owner -xpf "$base/frameworks.tar" &&
+  # shellcheck source=/dev/null
+  . "$root/packaging/debian-suite.sh"
+  configure_apt "$dir/forky" "$(mirrors | head -n 1)" forky
+  apt-get -qq update && apt-get -qq install --download-only --no-install-recommends base-files \
+    python3-django python3-psycopg2 ruby-activerecord ruby-pg golang-go golang-github-jackc-pgx-v5-dev || return
+  for package in "$dir"/forky/archives/*.deb; do dpkg-deb -x "$package" "$dir/frameworks" || return; done
+  mknod -m 666 "$dir/frameworks/dev/null" c 1 3 &&
     patiently npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$dir/frameworks/app" \
       {prisma,@prisma/client,@prisma/adapter-pg}@7.10.1
-}
+)
 
 # walk_the_manual SERIES TITLE [OPTION]: runs the chosen walks of a series of cases.
 walk_the_manual() {

@@ -105,8 +105,8 @@ def prepare(cluster):
     for name, (file, source) in sources.items():
         (directory / file).write_text(source.replace('SETTINGS', markdown.example('connecting.md', name)))
     shutil.copy(cluster.directory / 'ca.crt', directory)
-    output_of([*inside, 'env', 'GOROOT=/usr/lib/go', 'GO111MODULE=off', 'GOPATH=/usr/share/gocode', 'CGO_ENABLED=0',
-               'go', 'build', '-o', 'pgx', 'app.go'])
+    output_of([system / 'usr/bin/go', 'build', '-o', 'pgx', 'app.go'], cwd=directory,
+              env={'HOME': directory, 'GO111MODULE': 'off', 'GOPATH': system / 'usr/share/gocode', 'CGO_ENABLED': '0'})
     (directory / 'schema.prisma').write_text(PRISMA_SCHEMA)
     # Only migrations need the schema engine, which Prisma would otherwise download.
     output_of(['node_modules/.bin/prisma', 'generate'], cwd=directory,
