@@ -7,6 +7,7 @@ using Patroni.Raft.Cli.Sandbox.Cluster;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Server;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
@@ -28,6 +29,7 @@ if (FirstProcess.IsThis && args is ["run" or "witness", ..])
 if (args is ["run", ..]) HostNetwork.KeepRights();
 
 CertificateDownloads.DisableInProcess();
+SystemCertificates.Omit();
 
 try
 {

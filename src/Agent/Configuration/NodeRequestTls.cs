@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -15,6 +16,8 @@ public static class NodeRequestTls
     public static SslClientAuthenticationOptions Of(CtlSettings ctl, bool insecure)
     {
         var options = new SslClientAuthenticationOptions { CertificateChainPolicy = CertificateDownloads.OfflinePolicy() };
+        bool verifiesOtherCas = !insecure && ctl is not { CaCert: null, Managed: not null };
+        if (verifiesOtherCas || ctl.CertFile is not null) SystemCertificates.Include();
         string? reading = ctl.CertFile;
         try
         {

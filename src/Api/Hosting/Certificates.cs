@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 
 namespace Patroni.Raft.Api.Hosting;
@@ -45,6 +46,7 @@ internal sealed class Certificates
 
     private static SslServerAuthenticationOptions Load(ApiTls tls)
     {
+        SystemCertificates.Include();
         (X509Certificate2 certificate, X509Certificate2Collection chain) = LoadCertificate(tls);
         X509Certificate2Collection? authorities = LoadAuthorities(tls);
         return new()

@@ -2,6 +2,7 @@ using System.Net.Http.Headers;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Api.Telemetry;
 
@@ -68,6 +69,7 @@ public sealed partial class MetricsExporter : IAsyncDisposable
     /// <summary>Returns why the collector did not take them.</summary>
     private async Task<string?> SendAsync(Uri endpoint, OpenTelemetrySettings settings)
     {
+        if (endpoint.Scheme == Uri.UriSchemeHttps) SystemCertificates.Include();
         try
         {
             var body = new ByteArrayContent(OtlpMetrics.Request(Encoding.UTF8.GetString(api.Metrics()), api.Node, begun, DateTimeOffset.UtcNow));

@@ -13,6 +13,10 @@ public static class ServerCertificate
     /// <summary>Whether a path names the managed certificate, which every agent creates in its own directory.</summary>
     public static bool IsManaged(string? path) => Path.GetFileName(path) == ManagedName;
 
+    /// <summary>Whether a file of CAs is that of managed TLS, which is stored beside the managed certificate.</summary>
+    internal static bool IsManagedRoots(string? path) =>
+        Path.GetDirectoryName(path) is { Length: > 0 } directory && File.Exists(Path.Combine(directory, ManagedName));
+
     /// <summary>What is missing, or null.</summary>
     /// <param name="settings">The instance.</param>
     /// <param name="parameters">The parameters that it would get.</param>

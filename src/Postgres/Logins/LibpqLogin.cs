@@ -20,6 +20,8 @@ internal static class LibpqLogin
     {
         NpgsqlConnectionStringBuilder options = new(connectionString);
         ServerVerification verification = new(options.SslMode, libpq);
+        // Npgsql builds the chain of a client certificate before it lets us configure the handshake.
+        if (verification.HasClientCertificate) SystemCertificates.Include();
         bool isTlsOffered = false;
         // Npgsql allows a validation callback only if it verifies nothing itself.
         if (options.SslMode > SslMode.Require) options.SslMode = SslMode.Require;

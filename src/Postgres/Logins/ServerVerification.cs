@@ -2,12 +2,17 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Npgsql;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
 
 namespace Patroni.Raft.Postgres.Logins;
 
 /// <summary>Verifies a server's certificate as libpq does: against local files, which are read at every login.</summary>
 internal sealed class ServerVerification(SslMode mode, IReadOnlyDictionary<string, string> libpq)
 {
+    /// <summary>Whether the options, the environment or the home directory give the login a client certificate.</summary>
+    public bool HasClientCertificate => (Option("sslcert") ?? DefaultFile("postgresql.crt")) is not null;
+
     /// <summary>Sets up one handshake.</summary>
     public void Configure(SslClientAuthenticationOptions handshake)
     {
@@ -15,6 +20,7 @@ internal sealed class ServerVerification(SslMode mode, IReadOnlyDictionary<strin
         string? root = Option("sslrootcert") ?? DefaultFile("root.crt");
         // With a root certificate file, require means verify-ca.
         if (mode < SslMode.Require || (mode == SslMode.Require && root != "system" && !File.Exists(root))) return;
+        if (!ServerCertificate.IsManagedRoots(root)) SystemCertificates.Include();
         if (root is not (null or "system"))
         {
             policy.TrustMode = X509ChainTrustMode.CustomRootTrust;

@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Raft.Security;
 
@@ -181,6 +182,7 @@ internal sealed class PeerTls : IDisposable
 
     private static Credentials Read(RaftSecurity.CertificateFiles files)
     {
+        SystemCertificates.Include();
         try
         {
             var certificate = X509Certificate2.CreateFromPemFile(files.CertificateFile, files.KeyFile);
