@@ -177,7 +177,9 @@ public sealed class LocalServer : IAsyncDisposable
     internal Task<T> OpenReplicationAsync<T>(CancellationToken cancellation) where T : ReplicationConnection, new() =>
         LoginAsync(async (text, configureTls) =>
         {
-            T connection = new() { ConnectionString = text };
+            T connection = new();
+            string mode = connection is LogicalReplicationConnection ? "Logical" : "Physical";
+            InnerConnection(connection) = Source($"{text};Enlist=false;Replication Mode={mode}").CreateConnection();
             InnerConnection(connection).SslClientAuthenticationOptionsCallback = configureTls;
             try
             {
@@ -258,7 +260,8 @@ public sealed class LocalServer : IAsyncDisposable
         }
     }
 
-    // Npgsql has no public way to set the TLS options of a replication connection.
+    // Npgsql has no public way to set the TLS options or the data source of a replication connection. Its own data
+    // source is never freed, and links the converters of all types into the program.
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_npgsqlConnection")]
     private static extern ref NpgsqlConnection InnerConnection(ReplicationConnection connection);
 
