@@ -16,12 +16,11 @@ public sealed class SystemCertificateTests
     {
         string store = Path.Combine(cluster.Root, "system.crt");
         await File.WriteAllTextAsync(store, "");
-        File.SetLastAccessTimeUtc(store, DateTime.UnixEpoch);
         cluster.Prefix = ["env", $"SSL_CERT_FILE={store}", $"SSL_CERT_DIR={cluster.Root}/none"];
         (SetupNode first, SetupNode second) = (cluster["n1"], cluster["n2"]);
 
         await cluster.MustAsync(["join", await cluster.InitAsync(first), .. second.Options]);
-        // The commands init and join use TLS before the node has the cluster's CA.
+        // The setup may read the file, because a new node does not have the cluster's CA yet.
         await second.StopAsync();
         File.SetLastAccessTimeUtc(store, DateTime.UnixEpoch);
         second.Start();
