@@ -17,6 +17,9 @@ if (args is [GuardProgram.Verb, ..]) return GuardProgram.Run(args.AsSpan(1));
 
 if (args is [SandboxHelper.Verb, ..]) return SandboxHelper.Run(args[1..]);
 
+// A thread keeps the arena that it has got, so the limit precedes the first thread.
+ProcessMemory.LimitArenas();
+
 args = AgentArguments.Normalize(args);
 
 if (FirstProcess.IsThis && args is ["run" or "witness", ..])

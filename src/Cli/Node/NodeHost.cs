@@ -54,7 +54,6 @@ public static class NodeHost
     {
         NodeConfiguration node = configuration.Current;
         DescriptorLimit.Raise();
-        ProcessMemory.LimitArenas();
         ThreadPool.SetMinThreads(PromptThreads, PromptThreads);
         using var trim = new Timer(static _ => ProcessMemory.Trim(), null, Settled, TrimEvery);
         MakeRoom(node);
