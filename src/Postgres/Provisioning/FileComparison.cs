@@ -64,7 +64,7 @@ internal sealed class FileComparison
         }
         unmatched[ParentOf(file.Path)]--;
         // The leader lists the target of a link, and pg_rewind refuses a path that has another type here.
-        bool isLink = local.LinkTarget is not null && !DataFiles.IsFollowed(file.Path);
+        bool isLink = local.Attributes.HasFlag(FileAttributes.ReparsePoint) && !DataFiles.IsFollowed(file.Path);
         if (isLink || local is DirectoryInfo != file.IsDirectory) otherType ??= local.FullName;
     }
 
