@@ -14,8 +14,10 @@ public sealed class LifecycleTable<TState, TTrigger>
     where TState : struct, Enum
     where TTrigger : struct, Enum
 {
-    private readonly Dictionary<TTrigger, StateMachine<TState, TTrigger>.TriggerWithParameters<Asked>> triggers = [];
-    private readonly StateMachine<TState, TTrigger> machine;
+    private readonly Dictionary<Enum, StateMachine<Enum, Enum>.TriggerWithParameters<Asked>> triggers = [];
+
+    /// <summary>With boxed values, because the native program would contain Stateless once for each pair of enums.</summary>
+    private readonly StateMachine<Enum, Enum> machine;
     private readonly Func<TTrigger, Asked, Refusal> withoutRow;
     private readonly Lock gate = new();
     private TState current;
@@ -30,7 +32,7 @@ public sealed class LifecycleTable<TState, TTrigger>
         Func<TTrigger, Asked, Refusal> withoutRow)
     {
         (Rows, Guards, this.withoutRow) = (rows, guards, withoutRow);
-        machine = new(() => current, state => current = state, FiringMode.Immediate);
+        machine = new(() => current, state => current = (TState)state, FiringMode.Immediate);
         machine.OnUnhandledTrigger(static (_, _) => { });
         foreach (TTrigger trigger in Enum.GetValues<TTrigger>()) triggers.Add(trigger, machine.SetTriggerParameters<Asked>(trigger));
         HashSet<(TState, TTrigger)> edges = [];
