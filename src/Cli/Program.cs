@@ -7,6 +7,7 @@ using Patroni.Raft.Cli.Sandbox.Cluster;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Server;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
@@ -15,6 +16,9 @@ using Patroni.Raft.Postgres.Processes;
 if (args is [GuardProgram.Verb, ..]) return GuardProgram.Run(args.AsSpan(1));
 
 if (args is [SandboxHelper.Verb, ..]) return SandboxHelper.Run(args[1..]);
+
+// A thread keeps the arena that it has got, so the limit precedes the first thread.
+ProcessMemory.LimitArenas();
 
 args = AgentArguments.Normalize(args);
 
@@ -28,6 +32,7 @@ if (FirstProcess.IsThis && args is ["run" or "witness", ..])
 if (args is ["run", ..]) HostNetwork.KeepRights();
 
 CertificateDownloads.DisableInProcess();
+SystemCertificates.Omit();
 
 try
 {
