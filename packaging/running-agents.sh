@@ -6,9 +6,8 @@ previous=@PREVIOUS_RELEASE@
 
 # The installed package says nothing about an agent that has not been restarted, so each running program is asked.
 running_versions() {
-  for process in /proc/[0-9]*; do
-    read -r name 2>/dev/null <"$process/comm" || continue
-    [ "$name" = patroni-raft ] || continue
+  processes=$(grep -slx patroni-raft /proc/[0-9]*/comm | cut -d/ -f1-3)
+  for process in $processes; do
     case $(readlink "$process/exe") in /usr/bin/patroni-raft | '/usr/bin/patroni-raft (deleted)') ;; *) continue ;; esac
     # An agent in a container has its own program, and a guard keeps its version until PostgreSQL restarts.
     [ "$(readlink "$process/ns/pid")" = "$(readlink /proc/self/ns/pid)" ] || continue
