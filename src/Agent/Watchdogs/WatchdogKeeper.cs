@@ -65,7 +65,8 @@ internal sealed partial class WatchdogKeeper(Func<WatchdogSettings> settings, IL
         if (device is null && Refusal(dynamic, BootClock.NowMs) is not null) return;
         Activate(dynamic);
         if (device is null) return;
-        if (WatchdogRules.TimeoutSeconds(dynamic, wanted.SafetyMarginSeconds) != timeout.Wanted && Adjust(wanted, dynamic) is { } problem)
+        int seconds = WatchdogRules.TimeoutSeconds(dynamic, wanted.SafetyMarginSeconds);
+        if (WatchdogRules.MayChangeTimeout(lease, timeout.Wanted, seconds, BootClock.NowMs) && Adjust(wanted, dynamic) is { } problem)
         {
             Say(problem, wanted.Mode);
             return;

@@ -43,7 +43,7 @@ public static class RaftLeaderDuties
         foreach ((_, Member member) in state.Members)
         {
             long absenceMs = NonVoterRules.AbsenceMs(state, member, disconnected?.Contains(member.Name) == true);
-            if (member.Presence == MemberPresence.Alive && nowMs - clock.TouchAtMs(member.Name) >= absenceMs)
+            if (member.Presence == MemberPresence.Alive && nowMs - clock.SilentSinceMs(member.Name) >= absenceMs)
                 duties = duties.Add(new(new ExpireMember(member.Name, member.LastTouchIndex), "coordinator.expire-member"));
             if (IsSlotDue(state, member, nowMs - Math.Max(clock.TouchAtMs(member.Name), clock.SetAsideAtMs(member.Name))))
                 duties = duties.Add(new(new ReleaseMemberSlot(member.Name, member.LastTouchIndex), "coordinator.release-slot"));

@@ -52,6 +52,10 @@ public static class WatchdogRules
     /// <param name="agoMs">How long ago that was, in milliseconds.</param>
     public static bool IsStillRefused(DynamicConfiguration settings, long agoMs) => agoMs < settings.TtlMs;
 
+    /// <summary>A new timeout restarts the countdown, so a longer one must wait for a lease that covers it.</summary>
+    public static bool MayChangeTimeout(HeldLease lease, int presentSeconds, int newSeconds, long nowMs) =>
+        newSeconds < presentSeconds || (newSeconds > presentSeconds && MayKeepAlive(lease, newSeconds, nowMs));
+
     /// <summary>
     /// Whether it may be kept alive: only while a machine that hangs from now on is reset before the lease is over. A lease that is not renewed thus
     /// stops it, at the latest when the fence has had its time.

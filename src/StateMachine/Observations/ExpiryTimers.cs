@@ -18,6 +18,8 @@ public sealed record ExpiryTimers
     private RunningLease? Former { get; init; }
     private VacancyId Vacancy { get; init; }
     private long Fruitless { get; init; }
+    private long TtlMs { get; init; }
+    private long TtlLoweredAtMs { get; init; }
     private ImmutableSortedDictionary<NodeName, (long Index, long AtMs)> Touches { get; init; } =
         ImmutableSortedDictionary<NodeName, (long, long)>.Empty;
 
@@ -42,6 +44,9 @@ public sealed record ExpiryTimers
     /// <summary>When a member last reported.</summary>
     public long TouchAtMs(NodeName node) => Touches.TryGetValue(node, out (long Index, long AtMs) touch) ? touch.AtMs : 0;
 
+    /// <summary>From when a member's silence counts. Until ttl was lowered, the member could report less often.</summary>
+    public long SilentSinceMs(NodeName node) => Math.Max(TouchAtMs(node), TtlLoweredAtMs);
+
     /// <summary>When a member was last seen fenced or in maintenance; 0 when it was not. What counts against who is away begins anew then.</summary>
     public long SetAsideAtMs(NodeName node) => SetAside.GetValueOrDefault(node);
 
@@ -65,6 +70,8 @@ public sealed record ExpiryTimers
             else if (Fruitless != vacancy.LastFruitlessIndex)
                 next = next with { Fruitless = vacancy.LastFruitlessIndex, FruitlessAtMs = nowMs };
         }
+        if (state.Settings.TtlMs is var ttlMs && ttlMs != TtlMs)
+            next = next with { TtlMs = ttlMs, TtlLoweredAtMs = ttlMs < TtlMs ? nowMs : TtlLoweredAtMs };
         return next.ObserveTouches(state, nowMs);
     }
 

@@ -172,6 +172,7 @@ public sealed class FailsafeTests
         Assert.Equal(held.FenceStartMs, RaftLeaderDuties.NextDueMs(cluster.State, clock, 10_000, 0, held: held));
 
         cluster.Accept(new PatchConfig("""{"ttl":15,"loop_wait":3,"retry_timeout":1.5}""", 0));
+        cluster.Accept(RoutineProposals.Renewal(View(cluster, A), RoutineMemory.Empty)!);
         long retry = cluster.State.Settings.RetryTimeoutMs;
         RoutineMemory memory = RoutineMemory.Empty with { ProposedEpoch = cluster.Lease.Epoch, RenewedAtMs = 10_000 };
         NodeView view = View(cluster, A).WithRenewedEpoch(cluster.Lease.Epoch).WithLeaseAtMs(9_000);
