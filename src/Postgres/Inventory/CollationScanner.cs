@@ -35,6 +35,8 @@ public sealed class CollationScanner
     private static readonly TimeSpan StatementLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(10);
     private readonly DatabaseTour<List<string[]>> tour = new(DatabaseVisitor.Rows(UsedSql));
+    private CollationFacts latest = CollationFacts.Unread;
+    private int unfinishedRounds;
 
     /// <summary>Whether every database has had its turn, and no failure waits for its confirmation.</summary>
     public bool IsSettled => tour is { IsComplete: true, HasNewFailure: false };
@@ -56,9 +58,12 @@ public sealed class CollationScanner
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
-            // The rehearsal of the server reports a server that refuses the agent. A later round tries again.
-            return null;
+            // The rehearsal of the server reports a server that refuses the agent. One unfinished round is no gap.
+            return VisitFailure.Of(error) is { IsUnfinished: true } failure && ++unfinishedRounds > 1
+                ? latest with { Gap = failure.Describe("the collations") }
+                : null;
         }
+        unfinishedRounds = 0;
         ILookup<string, CollationVersion> used = tour.Stops
             .SelectMany(static stop => (stop.Value ?? []).Select(row =>
                 new CollationVersion(stop.Database, row[0], row[1], row[2]) { Library = LibraryOf(row[3], row[4]) }))
@@ -71,7 +76,7 @@ public sealed class CollationScanner
             [[{ Length: > 0 } version]] => version,
             _ => await ReadHostLibcAsync(cancellation),
         };
-        return new([.. all.Where(static one => one.Recorded.Length > 0 && one.Recorded != one.Actual)], libcVersion)
+        return latest = new([.. all.Where(static one => one.Recorded.Length > 0 && one.Recorded != one.Actual)], libcVersion)
         {
             Libraries = LibrariesOf(all, libcVersion),
             Gap = tour.DescribeGap("collations", static _ => true),

@@ -26,6 +26,7 @@ internal sealed class DatabaseTour<T>(VisitWork<T> work) where T : class
     private readonly ConcurrentDictionary<string, TourStop<T>> stops = [];
     private long restartedMs, roundMs;
     private int incompleteRounds;
+    private bool beginsWithUrgent;
 
     /// <summary>The databases of the latest round, by name.</summary>
     public IEnumerable<TourStop<T>> Stops => stops.Values.OrderBy(static stop => stop.Database, StringComparer.Ordinal);
@@ -71,8 +72,13 @@ internal sealed class DatabaseTour<T>(VisitWork<T> work) where T : class
             foreach (ListedDatabase one in byAge.Where(one => one.IsLocked && (IsUnvisited(stops[one.Name]) || stops[one.Name].Failures > 0)))
                 Record(new(one.Name, null, new(VisitObstacle.Locked)));
             ListedDatabase[] free = [.. byAge.Where(one => !one.IsLocked && (IsUnvisited(stops[one.Name]) || mayRepeat(stops[one.Name])))];
-            return free.Where(one => IsUnvisited(stops[one.Name])).Take(FirstVisits)
-                .Union(free.Take(1)).Union(free.Where(one => isUrgent(stops[one.Name])).Take(RepeatedVisits));
+            // A first failure is not reported, so its database must not wait for the others.
+            IEnumerable<ListedDatabase> unknown = free.Where(one => stops[one.Name].Failures == 1)
+                .Union(free.Where(one => IsUnvisited(stops[one.Name]))).Take(FirstVisits);
+            IEnumerable<ListedDatabase> urgent = free.Where(one => isUrgent(stops[one.Name])).Take(RepeatedVisits);
+            // With slow logins, a round has time for only one visit.
+            beginsWithUrgent = !beginsWithUrgent;
+            return unknown.Union(beginsWithUrgent ? urgent.Union(free.Take(1)) : free.Take(1).Union(urgent));
         }
     }
 

@@ -23,6 +23,12 @@ public sealed record CollationFacts(ImmutableArray<CollationVersion> Mismatches,
     public static ImmutableSortedDictionary<string, string> NoLibraries { get; } =
         ImmutableSortedDictionary.Create<string, string>(StringComparer.Ordinal);
 
+    /// <summary>No round has had a result, so the member's earlier report stays valid.</summary>
+    public static CollationFacts Unread { get; } = new([], null) { IsRead = false };
+
+    /// <summary>False if only <see cref="Gap"/> is known.</summary>
+    public bool IsRead { get; private init; } = true;
+
     /// <summary>
     /// The member's versions of the libraries on which a database depends: one for glibc, and one for each ICU locale.
     /// Unlike <see cref="Mismatches"/>, they do not change when an operator refreshes the recorded versions.
@@ -62,7 +68,7 @@ public static class CollationRules
 
     /// <summary>The value of <see cref="MemberReport.Libraries"/>. It stays until a restarted agent has its first result.</summary>
     internal static ValueList<NamedValue> Libraries(ClusterState state, NodeName self, CollationFacts? facts) =>
-        facts is null ? LibrariesOf(state, self) : [.. facts.Libraries.Select(static one => new NamedValue(one.Key, one.Value))];
+        facts is not { IsRead: true } ? LibrariesOf(state, self) : [.. facts.Libraries.Select(static one => new NamedValue(one.Key, one.Value))];
 
     /// <summary>The warning to which an operator consents before a planned promotion.</summary>
     public static string Warning(string member) =>
@@ -72,7 +78,7 @@ public static class CollationRules
     /// <summary>The member's problem, or null. The reported problem stays until a restarted agent has its first result.</summary>
     internal static MemberProblem? Problem(ClusterState state, NodeName self, CollationFacts? facts)
     {
-        if (facts is null) return Reported(state, self);
+        if (facts is not { IsRead: true }) return Reported(state, self);
         string? difference = facts.Mismatches is [var first, ..]
             ? $"collation \"{first.Name}\" in database {first.Database} has {(first.Actual.Length > 0 ? $"version {first.Actual}" : "no library")} "
                 + $"here, but {first.Recorded} is recorded"
@@ -89,7 +95,7 @@ public static class CollationRules
 
     /// <summary>The value of <see cref="MemberReport.LibcVersion"/>.</summary>
     internal static string? LibcVersion(ClusterState state, NodeName self, CollationFacts? facts) =>
-        facts is null ? state.Members.GetValueOrDefault(self)?.Report.LibcVersion : facts.LibcVersion;
+        facts is not { IsRead: true } ? state.Members.GetValueOrDefault(self)?.Report.LibcVersion : facts.LibcVersion;
 
     private static ValueList<NamedValue> LibrariesOf(ClusterState state, NodeName node) =>
         state.Members.GetValueOrDefault(node)?.Report.Libraries ?? [];

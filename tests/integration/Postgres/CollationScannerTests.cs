@@ -8,6 +8,23 @@ namespace Patroni.Raft.IntegrationTests.Postgres;
 public sealed class CollationScannerTests
 {
     [Fact]
+    public async Task Rounds_that_cannot_list_the_databases_are_not_checked()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("unlisted");
+        int major = (await primary.ControlAsync()).MajorVersion;
+        CollationScanner scanner = new();
+        await using (NpgsqlConnection holder = await primary.ConnectAsync())
+        {
+            await using NpgsqlCommand take = new("BEGIN; LOCK pg_locks", holder);
+            await take.ExecuteNonQueryAsync();
+            Assert.Null(await scanner.ScanAsync(primary.Settings, major, default));
+            Assert.True(await scanner.ScanAsync(primary.Settings, major, default) is { IsRead: false, Gap: not null });
+        }
+        await Wait.UntilAsync("a complete round",
+            async () => await scanner.ScanAsync(primary.Settings, major, default) is { IsRead: true, Gap: null });
+    }
+
+    [Fact]
     public async Task Rounds_are_bounded_and_pass_over_broken_locked_and_dropped_databases()
     {
         await using TestInstance primary = await TestInstance.PrimaryAsync("collated",

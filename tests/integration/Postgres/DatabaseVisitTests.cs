@@ -124,6 +124,23 @@ public sealed class DatabaseVisitTests
     }
 
     [Fact]
+    public async Task Rounds_with_time_for_one_visit_repeat_a_failure_first_and_reach_urgent_databases()
+    {
+        await using TestInstance primary = await StartAsync("app1", "app2", "zoo");
+        var visitor = DatabaseVisitor.Of(primary.Settings, Limit);
+        List<string> visited = [];
+        var tour = new DatabaseTour<string>((_, connection, _) =>
+        {
+            visited.Add(connection.Database);
+            visitor.Budget.Spend(workMs: 60_000);
+            return visited.Count == 1 ? throw new TimeoutException() : Task.FromResult("");
+        });
+        for (int round = 1; round <= 7; round++)
+            await tour.ContinueAsync(visitor, static stop => stop.Database == "zoo", static _ => true, default);
+        Assert.Equal(["app1", "app1", "app2", "postgres", "zoo", "app1", "zoo"], visited);
+    }
+
+    [Fact]
     public async Task A_visit_that_meets_a_lock_or_its_time_limit_is_unfinished_and_leaves_no_session()
     {
         await using TestInstance primary = await StartAsync();
