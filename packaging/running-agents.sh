@@ -18,7 +18,8 @@ running_versions() {
 }
 
 case $1 in abort-upgrade) exit 0 ;; esac
-oldest=$({ running_versions; echo "$previous"; } | sort -V | head -n 1)
+# With a tilde, a pre-release sorts before its release.
+oldest=$({ running_versions; echo "$previous"; } | tr - '~' | sort -V | head -n 1 | tr '~' -)
 if [ "$oldest" != "$previous" ]; then
   cat >&2 <<END
 patroni-raft: this package is not installed, because an agent of version $oldest runs on this machine, and a rolling
