@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -19,7 +19,7 @@ public sealed record TlsDirectory(string RaftDirectory)
     public string RootsFile => Path.Combine(Location, "ca.crt");
 
     /// <summary>The node's certificate and key.</summary>
-    public string CertificateFile => Path.Combine(Location, ServerCertificate.ManagedName);
+    public string CertificateFile => Path.Combine(Location, ManagedCertificate.FileName);
 
     /// <summary>The <see cref="TlsState"/>.</summary>
     public string StateFile => Path.Combine(Location, "state.json");

@@ -1,21 +1,15 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
 /// <summary>The files that <c>ssl</c> needs. Without them a reload leaves everything as it was, and the next start fails.</summary>
 public static class ServerCertificate
 {
-    /// <summary>The name of the file with the managed certificate and its key.</summary>
-    public const string ManagedName = "managed-node.pem";
-
     /// <summary>Whether a path names the managed certificate, which every agent creates in its own directory.</summary>
-    public static bool IsManaged(string? path) => Path.GetFileName(path) == ManagedName;
-
-    /// <summary>Whether a file of CAs is that of managed TLS, which is stored beside the managed certificate.</summary>
-    internal static bool IsManagedRoots(string? path) =>
-        Path.GetDirectoryName(path) is { Length: > 0 } directory && File.Exists(Path.Combine(directory, ManagedName));
+    public static bool IsManaged(string? path) => Path.GetFileName(path) == ManagedCertificate.FileName;
 
     /// <summary>What is missing, or null.</summary>
     /// <param name="settings">The instance.</param>

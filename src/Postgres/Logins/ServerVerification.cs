@@ -3,7 +3,6 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Npgsql;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Configuration;
 
 namespace Patroni.Raft.Postgres.Logins;
 
@@ -20,7 +19,7 @@ internal sealed class ServerVerification(SslMode mode, IReadOnlyDictionary<strin
         string? root = Option("sslrootcert") ?? DefaultFile("root.crt");
         // With a root certificate file, require means verify-ca.
         if (mode < SslMode.Require || (mode == SslMode.Require && root != "system" && !File.Exists(root))) return;
-        if (!ServerCertificate.IsManagedRoots(root)) SystemCertificates.Include();
+        if (!ManagedCertificate.IsBeside(root)) SystemCertificates.Include();
         if (root is not (null or "system"))
         {
             policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
