@@ -58,10 +58,10 @@ public sealed class CollationScanner
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
-            // The rehearsal of the server reports a server that refuses the agent. One unfinished round is no gap.
-            return VisitFailure.Of(error) is { IsUnfinished: true } failure && ++unfinishedRounds > 1
-                ? latest with { Gap = failure.Describe("the collations") }
-                : null;
+            // The rehearsal of the server reports a server that refuses the agent or has no free connection.
+            VisitFailure failure = VisitFailure.Of(error);
+            if (!failure.IsUnfinished || failure.Obstacle == VisitObstacle.NoConnections) return null;
+            return ++unfinishedRounds > 1 ? latest with { Gap = failure.Describe("the list of the collations") } : null;
         }
         unfinishedRounds = 0;
         ILookup<string, CollationVersion> used = tour.Stops
