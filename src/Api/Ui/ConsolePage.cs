@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using Patroni.Raft.StateMachine.State;
@@ -14,20 +15,21 @@ internal sealed class ConsolePage
     private static readonly string[] Scripts =
         ["dom", "nodes", "topology", "trend", "stories", "events", "dialogs", "failover", "settings", "main"];
 
-    private readonly string policy;
-    private readonly byte[] document, documentWithoutPeers;
+    private readonly string policy, document;
 
     private ConsolePage(string html, string style, string script)
     {
-        string text = html.Replace("/*style*/", style, StringComparison.Ordinal).Replace("/*script*/", script, StringComparison.Ordinal);
-        document = Encoding.UTF8.GetBytes(text);
-        documentWithoutPeers = Encoding.UTF8.GetBytes(text.Replace("<html ", "<html data-alone ", StringComparison.Ordinal));
+        document = html.Replace("/*style*/", style, StringComparison.Ordinal).Replace("/*script*/", script, StringComparison.Ordinal);
         policy = $"default-src 'none'; script-src '{Hash(script)}'; style-src '{Hash(style)}'; img-src data:; base-uri 'none'; form-action 'none'; "
             + "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'";
     }
 
-    /// <summary>The document. It tells the script if its policy admits no other node, as on an agent that has just started.</summary>
-    public byte[] DocumentFor(ClusterState state) => state.Peers.IsEmpty ? documentWithoutPeers : document;
+    /// <summary>The document. It tells the script which nodes its policy admits, because a starting agent knows only some.</summary>
+    public byte[] DocumentFor(ClusterState state)
+    {
+        string peers = WebUtility.HtmlEncode(string.Join(' ', state.Peers.Values.Select(static peer => peer.ApiUrl)));
+        return Encoding.UTF8.GetBytes(document.Replace("<html ", $"<html data-peers=\"{peers}\" ", StringComparison.Ordinal));
+    }
 
     /// <summary>Reads the program's resources.</summary>
     public static ConsolePage Read() =>

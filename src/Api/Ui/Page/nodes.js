@@ -4,7 +4,7 @@ const home = new URL('..', location.href).href;
 let at = home;
 let others = [];
 /** The page's security policy admits only the nodes that the cluster had when the page was loaded. */
-let admitted = null;
+const admitted = document.documentElement.dataset.peers.split(' ').filter(Boolean);
 /** Those of them without PostgreSQL: they cannot check parameters, and refuse changes of them. */
 let witnesses = [];
 /** none: the API asks for no credentials; wanted; given; refused: this address may only read; unknown and asked until the API said so. */
@@ -64,14 +64,11 @@ const apiOf = peer => peer.api_url.replace(/^http:/, location.protocol);
 const urlOf = peer => new URL(apiOf(peer).replace(/\/*$/, '/'), home).href;
 
 function rememberOthers(state) {
-  // Without a new policy, the page could not go on with another node.
-  if (document.documentElement.hasAttribute('data-alone')) {
-    admitted = [];
-    if (Object.keys(state.peers).length) location.reload();
-    return;
-  }
-  others = Object.values(state.peers).map(urlOf);
-  admitted ??= others;
+  const known = Object.values(state.peers);
+  // A starting agent learns of the nodes one by one. Without a new policy, the page could not go on with another node.
+  const needsPolicy = admitted.length < Math.min(3, known.length);
+  if (needsPolicy && at === home && !document.querySelector('dialog[open]')) location.reload();
+  others = known.filter(peer => admitted.includes(peer.api_url)).map(urlOf);
   witnesses = Object.values(state.peers).filter(peer => peer.kind === 'witness').map(urlOf);
 }
 
@@ -115,7 +112,7 @@ const answers = url => fetch(url + 'liveness', { method: 'HEAD', mode: 'no-cors'
  * at all, as behind a tunnel, that tells nothing: then it is undefined.
  */
 async function askEverybody(peers) {
-  const asked = await Promise.all(Object.entries(peers).filter(([, peer]) => admitted.includes(urlOf(peer)))
+  const asked = await Promise.all(Object.entries(peers).filter(([, peer]) => others.includes(urlOf(peer)))
     .map(async ([name, peer]) => ({ name, url: urlOf(peer), up: await answers(urlOf(peer)) })));
   const reaches = asked.some(one => one.up && one.url !== at);
   return Object.fromEntries(asked.map(one => [one.name, one.up || (reaches ? false : undefined)]));
