@@ -105,7 +105,7 @@ public sealed class MutationTests(ITestOutputHelper output)
     private static readonly Dictionary<Mutation, int> LateSeeds = new()
     {
         [Mutation.StandWithUnknownEnd] = 48, [Mutation.AbsentMembersKept] = 61, [Mutation.SetResetAtElection] = 96,
-        [Mutation.SubstituteTrustedEarly] = 39, [Mutation.FeedbackNotAwaited] = 123, [Mutation.RewindRunTwice] = 356,
+        [Mutation.SubstituteTrustedEarly] = 39, [Mutation.FeedbackNotAwaited] = 123, [Mutation.RewindRunTwice] = 1585,
         [Mutation.RemovedWithoutPermission] = 64, [Mutation.SynchronousSetNotHeld] = 41, [Mutation.WalFilesTrusted] = 139,
         [Mutation.StaleStandCounted] = 902,
     };
