@@ -56,8 +56,12 @@ internal static class Shell
     }
 
     /// <summary>The arguments of /bin/sh for a command whose output is appended to a file; the process becomes the command.</summary>
+    /// <remarks>
+    /// Tests that run the product's code give this process the agent's launch mark. The command must not inherit the mark,
+    /// or an agent would kill an operator's tool as a leftover of its own.
+    /// </remarks>
     public static string[] Logged(string log, IEnumerable<string> command) =>
-        ["-c", "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1 </dev/null", "sh", log, .. command];
+        ["-c", "log=$1; shift; exec /usr/bin/prlimit --locks=unlimited: -- \"$@\" >>\"$log\" 2>&1 </dev/null", "sh", log, .. command];
 
     /// <summary>The last lines of a log; empty when there is none.</summary>
     public static string Tail(string log, int lines) => File.Exists(log) ? string.Join('\n', File.ReadLines(log).TakeLast(lines)) : "";

@@ -21,12 +21,14 @@ public sealed partial class ConsoleEndpointTests
         (int status, string page, HttpResponseMessage response) = await api.SendForHeadersAsync("GET", "/ui/");
         Assert.Equal((200, "text/html; charset=utf-8"), (status, response.Content.Headers.ContentType!.ToString()));
         Assert.InRange(Encoding.UTF8.GetByteCount(page), 10_000, 200 * 1024);
-        // Names of XML dialects are no addresses that anybody asks.
-        Assert.All(Address().Matches(page), static match => Assert.Equal("http://www.w3.org/2000/svg", match.Value));
+        // The page names only the cluster's own nodes, and an XML namespace, which the browser never requests.
+        const string peers = "http://127.0.0.1:8400 http://127.0.0.1:8401 http://127.0.0.1:8402";
+        Assert.Contains($"<html data-peers=\"{peers}\" ", page);
+        Assert.Equal([.. peers.Split(' '), "http://www.w3.org/2000/svg"], Address().Matches(page).Select(static match => match.Value).Distinct());
         string policy = response.Headers.GetValues("Content-Security-Policy").Single();
         Assert.StartsWith("default-src 'none'; ", policy);
         Assert.DoesNotContain("unsafe", policy);
-        Assert.EndsWith("connect-src 'self' http://127.0.0.1:8400 http://127.0.0.1:8401 http://127.0.0.1:8402", policy);
+        Assert.EndsWith($"connect-src 'self' {peers}", policy);
         foreach (string part in (string[])["style", "script"])
         {
             string content = Regex.Match(page, $"<{part}[^>]*>(.*?)</{part}>", RegexOptions.Singleline).Groups[1].Value;
