@@ -18,6 +18,9 @@ public sealed record ProxyRequest(
     ProxyStep Step, string Address, int Port = 0, int StatusPort = 0, int PoolerPort = 0, string? Endpoint = null,
     bool InAllDatabases = false)
 {
+    /// <summary>The HTTP status of a registration that has further databases to visit.</summary>
+    public const int UnfinishedStatus = 425;
+
     /// <summary>The <see cref="ProxyLogin.Fingerprint"/> of each password that the proxy has stored.</summary>
     public IReadOnlyList<string>? Fingerprints { get; init; }
 

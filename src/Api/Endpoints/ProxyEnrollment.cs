@@ -51,7 +51,14 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         {
             // One unusable database must not keep a proxy from following the members and the CAs.
             List<string>? skipped = request.IsUnattended ? [] : null;
-            if (await ChangeRoleAsync(state, reply.Secrets, skipped) is { } error)
+            PoolerRoleChange change = await ChangeRoleAsync(state, reply.Secrets, skipped);
+            if (change.PendingDatabases > 0)
+            {
+                await Reply.Text(context, ProxyRequest.UnfinishedStatus,
+                    $"{change.PendingDatabases} databases still need PgBouncer's lookup function. Repeat the command to continue.");
+                return;
+            }
+            if (change.Error is { } error)
             {
                 await Reply.Text(context, 409, $"The role of PgBouncer cannot be changed: {error}. Remove the cause, and repeat the command.");
                 return;
@@ -174,13 +181,13 @@ internal sealed class ProxyEnrollment(HttpContext context, ApiContext api, JoinC
         };
     }
 
-    private async Task<string?> ChangeRoleAsync(ClusterState state, ProxyLogin? login, List<string>? skipped)
+    private async Task<PoolerRoleChange> ChangeRoleAsync(ClusterState state, ProxyLogin? login, List<string>? skipped)
     {
         string role = PoolerRoles.NameOf(node.Configuration.Scope, request.Address);
         if (login is not null && request.PoolerPort != 0)
             return await PoolerRoles.CreateAsync(node.Postgres!, role, login.Password, request.InAllDatabases, context.RequestAborted, skipped);
         return ProxyRules.Find(state, request.Address) is { PoolerPort: not 0 } && !state.IsStandbyCluster
             ? await PoolerRoles.DropAsync(node.Postgres!, role, context.RequestAborted)
-            : null;
+            : PoolerRoleChange.Done;
     }
 }

@@ -316,6 +316,7 @@ internal static class RouteTable
             .Takes<EnrollmentRequest>()
             .Returns<EnrollmentResponse>("The encrypted response.")
             .Returns(404, "The proxy is unknown.").Returns(409, "The proxy cannot be registered.")
+            .Returns(ProxyRequest.UnfinishedStatus, "The registration has made progress. The same request continues it.")
             .Returns(403, "The token is unknown, expired or used up.").Returns(Invalid, NoQuorum),
         Route("POST", "/raft/transfer", RaftGroup, RaftEndpoints.Transfer)
             .About("Change the Raft leader. The primary does not change.")

@@ -65,6 +65,7 @@ internal sealed class Inspector(ApiClient api, JoinToken? token = null, string c
     {
         (ApiAnswer? answer, string failure) = await EnrollAsync(node, new(token!.Secret, claim, new(), Proxy: request),
             request.Step == ProxyStep.Describe ? ShortLimit : FullLimit, cancellation);
+        if (answer is { Status: ProxyRequest.UnfinishedStatus }) return await AskAsync(node, request, cancellation);
         if (answer is null or { Status: 503 }) return (null, answer is null ? failure : Describe(node, answer));
         return (Open(answer)?.Proxy ?? throw new CliException(Describe(node, answer)), "");
     }

@@ -35,7 +35,9 @@ public sealed class ExtensionSurvey
         // The rehearsal of the server covers the agent's database, and the collation check reports rejected logins.
         TourStop<Found>[] others = [.. tour.Stops.Where(stop => stop.Database != settings.Database)];
         gap ??= tour.DescribeGap("extensions", static failure => failure.IsUnfinished);
-        Failures = others.Select(BreakageOf).FirstOrDefault(static found => found.Length > 0)
+        // Only a failure of the same database confirms an earlier one, because each round can meet another dropped database.
+        Failures = others.Select(static stop => Array.ConvertAll(BreakageOf(stop), failure => failure with { Subject = stop.Oid }))
+            .FirstOrDefault(static found => found.Length > 0)
             ?? (gap is null ? [] : [RehearsalFailure.NotChecked(ProblemCodes.Installation, gap)]);
         Dictionary<string, string> used = server.Lists["extension"].Distinct().ToDictionary(static name => name, _ => settings.Database);
         foreach (TourStop<Found> stop in others.Where(static stop => stop.Failure?.Obstacle != VisitObstacle.Rejected))

@@ -5,11 +5,13 @@ namespace Patroni.Raft.Postgres.Status;
 
 /// <summary>What a tour knows about one database.</summary>
 /// <param name="Database">Its name.</param>
+/// <param name="Oid">Tells it from an earlier database of that name.</param>
 /// <param name="Value">The result of the latest successful visit, or null.</param>
 /// <param name="TriedMs">When it last had its turn, in CLOCK_BOOTTIME milliseconds; 0 if it never had.</param>
 /// <param name="Failure">Why that turn gave no result, or null.</param>
 /// <param name="Failures">The number of failed turns in a row.</param>
-internal sealed record TourStop<T>(string Database, T? Value = null, long TriedMs = 0, VisitFailure? Failure = null, int Failures = 0)
+internal sealed record TourStop<T>(
+    string Database, string Oid, T? Value = null, long TriedMs = 0, VisitFailure? Failure = null, int Failures = 0)
     where T : class;
 
 /// <summary>
@@ -83,12 +85,18 @@ internal sealed class DatabaseTour<T>(VisitWork<T> work) where T : class
     }
 
     /// <summary>A round that an operator waits for. It includes the templates, and begins no visit after the limit.</summary>
+    /// <param name="visitor">The server.</param>
+    /// <param name="limit">The time of the round.</param>
+    /// <param name="cancellation">Ends the round.</param>
+    /// <param name="repeats">Whether the round also visits the databases that have had their turn.</param>
     /// <exception cref="Npgsql.NpgsqlException">The databases cannot be listed.</exception>
-    public async Task CatchUpAsync(DatabaseVisitor visitor, TimeSpan limit, CancellationToken cancellation)
+    public async Task CatchUpAsync(DatabaseVisitor visitor, TimeSpan limit, CancellationToken cancellation, bool repeats = true)
     {
-        await foreach (Visit<T> visit in visitor.VisitAsync(
-            work, all => ByAge(all.Where(static one => one.IsOpen)), spentMs => spentMs < limit.TotalMilliseconds, cancellation))
+        await foreach (Visit<T> visit in visitor.VisitAsync(work, Choose, spentMs => spentMs < limit.TotalMilliseconds, cancellation))
             Record(visit);
+
+        IEnumerable<ListedDatabase> Choose(List<ListedDatabase> all) =>
+            ByAge(all.Where(static one => one.IsOpen)).Where(one => repeats || stops.GetValueOrDefault(one.Name)?.TriedMs == 0);
     }
 
     /// <summary>Why the results of the recurring rounds are incomplete, or null. One failure or one short round is no gap.</summary>
@@ -110,17 +118,18 @@ internal sealed class DatabaseTour<T>(VisitWork<T> work) where T : class
     /// <summary>Also takes in new databases, and forgets dropped ones.</summary>
     private ListedDatabase[] ByAge(IEnumerable<ListedDatabase> databases)
     {
-        ListedDatabase[] byAge = [.. databases.OrderBy(one => stops.GetValueOrDefault(one.Name)?.TriedMs ?? 0)];
-        foreach (ListedDatabase one in byAge) stops.TryAdd(one.Name, new(one.Name));
-        foreach (string dropped in stops.Keys.Except(byAge.Select(static one => one.Name))) stops.TryRemove(dropped, out _);
-        return byAge;
+        ListedDatabase[] all = [.. databases];
+        foreach (ListedDatabase one in all.Where(one => stops.GetValueOrDefault(one.Name)?.Oid != one.Oid))
+            stops[one.Name] = new(one.Name, one.Oid);
+        foreach (string dropped in stops.Keys.Except(all.Select(static one => one.Name))) stops.TryRemove(dropped, out _);
+        return [.. all.OrderBy(one => stops.GetValueOrDefault(one.Name)?.TriedMs ?? 0)];
     }
 
     private void Record(Visit<T> visit)
     {
         if (visit.Failure?.Obstacle == VisitObstacle.NotReached || !stops.TryGetValue(visit.Database, out TourStop<T>? before)) return;
         stops[visit.Database] = visit.Failure is null
-            ? new(visit.Database, visit.Value, BootClock.NowMs)
+            ? new(visit.Database, before.Oid, visit.Value, BootClock.NowMs)
             : before with { TriedMs = BootClock.NowMs, Failure = visit.Failure, Failures = before.Failures + 1 };
     }
 }

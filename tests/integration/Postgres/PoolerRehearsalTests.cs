@@ -17,7 +17,8 @@ public sealed class PoolerRehearsalTests
     public async Task Failed_lookup_is_reported_but_a_password_that_only_the_agent_has_is_not()
     {
         await using TestInstance primary = await TestInstance.PrimaryAsync("rehearsed");
-        Assert.Null(await PoolerRoles.CreateAsync(primary.Settings, Role.Username, Role.Password!, inAllDatabases: false, default));
+        Assert.Equal(PoolerRoleChange.Done,
+            await PoolerRoles.CreateAsync(primary.Settings, Role.Username, Role.Password!, inAllDatabases: false, default));
         PostgresAddress address = new("127.0.0.1", Ports.Free());
         PoolerRehearsal quick = new(address, null, "postgres"), thorough = new(address, primary.Settings.ConnectAddress, "postgres");
         Assert.Contains("start PgBouncer", await quick.WhyNoLoginAsync(Role, default));
