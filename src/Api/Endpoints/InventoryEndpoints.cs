@@ -18,7 +18,7 @@ internal static class InventoryEndpoints
         }
         // Replication keeps the catalogs equal, so the databases are not read.
         (InstanceInventory? inventory, string? problem) = await InventoryReader.ReadAsync(settings, TimeSpan.Zero, context.RequestAborted);
-        if (inventory is null) await Reply.Text(context, 503, $"The agent cannot query PostgreSQL: {problem}");
+        if (inventory is null) await Reply.Text(context, 503, $"The settings were not checked: {problem}");
         else await Reply.Json(context, MemberInventory.Of(inventory, settings));
     }
 }

@@ -69,7 +69,7 @@ public static class InventoryReader
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
         {
-            return (null, ErrorText.Of(error));
+            return (null, VisitFailure.Of(error) is { IsUnfinished: true } failure ? failure.Cause : ErrorText.Of(error));
         }
     }
 

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Upgrades;
@@ -22,7 +21,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
 
     public List<string> Databases { get; } = [];
 
-    /// <summary>For each database, the number of relations that pg_dump locks.</summary>
+    /// <summary>For each database, the number of tables and sequences, which pg_dump locks.</summary>
     public List<long> DumpLocks { get; } = [];
 
     /// <summary>The replication origins that belong to no subscription.</summary>
@@ -57,7 +56,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
         foreach (string[] row in await QueryAsync(settings, "SELECT name, setting, coalesce(sourcefile, '') FROM pg_settings WHERE setting <> ''",
             cancellation))
             cluster.Settings[row[0]] = (row[1], row[2]);
-        await foreach ((string database, List<string[]> rows) in QueryEachAsync(settings, """
+        foreach ((string database, List<string[]>? found, VisitFailure? failure) in await QueryEachAsync(settings, """
             SELECT 'extension', extname::text FROM pg_extension
             UNION SELECT 'module', probin FROM pg_proc WHERE prolang = 13 AND probin IS NOT NULL AND oid >= 16384
             UNION SELECT 'option', min(o) FROM pg_attribute JOIN pg_class c ON c.oid = attrelid, unnest(attoptions) o
@@ -80,12 +79,13 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
                 UNION SELECT 'a setting of a role or database', setconfig::text FROM pg_db_role_setting) o (name, options)
                 WHERE strpos(options, current_setting('data_directory') || '/') > 0
             UNION SELECT 'relations', count(*)::text FROM pg_class WHERE oid >= 16384
-            UNION SELECT 'locks', count(*)::text FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p') AND relpersistence <> 't'
+            UNION SELECT 'locks', count(*)::text FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p', 'S') AND relpersistence <> 't'
             UNION SELECT 'objects', count(*)::text FROM pg_largeobject_metadata
             UNION SELECT 'bytes', sum(pg_total_relation_size(oid))::text FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'
                 AND (NOT relisshared OR current_database() = 'template1')
             """, cancellation))
         {
+            List<string[]> rows = failure is null ? found! : throw NotChecked(database, failure);
             ILookup<string, string> facts = rows.ToLookup(static row => row[0], static row => row[1]);
             foreach (string extension in facts["extension"]) cluster.Extensions[extension] = [.. cluster.Extensions.GetValueOrDefault(extension, []), database];
             cluster.Modules.UnionWith(facts["module"]);
@@ -104,15 +104,10 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     }
 
     /// <summary>Runs a query in every database that accepts connections.</summary>
-    /// <exception cref="IOException">A database was not checked.</exception>
-    public static async IAsyncEnumerable<(string Database, List<string[]> Rows)> QueryEachAsync(
-        PostgresSettings settings, string sql, [EnumeratorCancellation] CancellationToken cancellation)
-    {
-        List<Visit<List<string[]>>> visits = await RequireAsync(settings, DatabaseVisitor.Of(settings, QueryLimit)
+    /// <exception cref="IOException">The databases cannot be listed.</exception>
+    public static Task<List<Visit<List<string[]>>>> QueryEachAsync(PostgresSettings settings, string sql, CancellationToken cancellation) =>
+        RequireAsync(settings, DatabaseVisitor.Of(settings, QueryLimit)
             .VisitAllAsync(DatabaseVisitor.Rows(sql), cancellation).ToListAsync(cancellation).AsTask(), cancellation);
-        foreach ((string database, List<string[]>? rows, VisitFailure? failure) in visits)
-            yield return failure is null ? (database, rows!) : throw NotChecked(database, failure);
-    }
 
     public static Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation) =>
         QueryAsync(settings, sql, makesChanges: false, cancellation);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using System.Text;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
@@ -26,8 +27,19 @@ public sealed class PgUpgrade
 
     private PostgresSettings Old => layout.Old;
 
-    /// <summary>The number of databases that are dumped or restored at the same time.</summary>
-    internal static int Jobs => Math.Min(Environment.ProcessorCount, 8);
+    internal static int MostJobs => Math.Min(Environment.ProcessorCount, 8);
+
+    /// <summary>
+    /// The number of databases that are dumped or restored at the same time. The rehearsal lowers it to what the lock table
+    /// holds. A larger lock table is no remedy, because after a rollback the standbys could not replay that change.
+    /// </summary>
+    internal int Jobs
+    {
+        get => DurableFile.ReadOrNull(JobsFile) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : MostJobs;
+        set => DurableFile.Write(JobsFile, $"{value}");
+    }
+
+    private string JobsFile => Path.Combine(layout.Work, "jobs");
 
     /// <summary>Names the role that created the cluster, as which pg_upgrade must run.</summary>
     private string InstallUserFile => Path.Combine(layout.Work, "install-user");

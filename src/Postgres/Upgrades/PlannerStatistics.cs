@@ -17,7 +17,7 @@ internal static class PlannerStatistics
         string kinds = await RunVacuumdbAsync(settings, major, limit, cancellation) ? "'p', 'f'" : "'p', 'f', 'r', 'm'";
         List<string> findings = ["the planner statistics are rebuilt"];
         // Before version 18, ANALYZE of a partitioned table includes all levels below it.
-        await foreach ((string database, List<string[]> tables) in OldCluster.QueryEachAsync(settings, $"""
+        foreach ((string database, List<string[]>? tables, VisitFailure? failure) in await OldCluster.QueryEachAsync(settings, $"""
             SELECT CASE getdatabaseencoding() WHEN 'SQL_ASCII' THEN encode(convert_to(format('%I.%I', nspname, relname), 'SQL_ASCII'), 'escape')
                 ELSE format('%I.%I', nspname, relname) END, c.oid::text
             FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -27,7 +27,9 @@ internal static class PlannerStatistics
             ORDER BY relkind = 'f', 1
             """, cancellation))
         {
-            foreach (string[] table in tables)
+            // Clients write again, so a busy or dropped database must not fail the upgrade.
+            if (failure is not null) findings.Add($"the database {database} may lack statistics, because {failure.Cause}. Run ANALYZE in it");
+            foreach (string[] table in tables ?? [])
             {
                 // The name may not be valid in the agent's encoding, and the table may have been dropped meanwhile.
                 string sql = $"DO $$ BEGIN EXECUTE (SELECT coalesce(min('ANALYZE {(major >= 18 ? "ONLY " : "")}' || oid::regclass), '') "
@@ -43,8 +45,21 @@ internal static class PlannerStatistics
     /// <summary>Returns the code of the error or warning, or null. Its text can quote a row, and findings are public.</summary>
     private static async Task<string?> AnalyzeAsync(PostgresSettings settings, string sql, ProgressLimit limit, CancellationToken cancellation)
     {
-        await using LocalServer server = LocalServer.Of(settings, null);
-        await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+        try
+        {
+            await using LocalServer server = LocalServer.Of(settings, null);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            return await RunAsync(connection, settings, sql, limit, cancellation);
+        }
+        catch (PostgresException error)
+        {
+            return $"SQLSTATE {error.SqlState}";
+        }
+    }
+
+    private static async Task<string?> RunAsync(
+        NpgsqlConnection connection, PostgresSettings settings, string sql, ProgressLimit limit, CancellationToken cancellation)
+    {
         var session = new ToolSessions(settings);
         using var monitor = ProgressMonitor.OfProgram(connection.ProcessID, limit);
         using var working = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor.Hung);
@@ -60,10 +75,6 @@ internal static class PlannerStatistics
         {
             await session.TerminateAsync(cancellation);
             return $"no progress for {limit.Standstill.TotalSeconds:0} s; check its locks and foreign servers";
-        }
-        catch (PostgresException error)
-        {
-            return $"SQLSTATE {error.SqlState}";
         }
     }
 

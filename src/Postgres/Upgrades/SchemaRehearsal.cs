@@ -22,9 +22,20 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
     /// <exception cref="IOException">pg_upgrade would fail.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        int jobs = await CountDumpJobsAsync(cancellation);
+        long locks = await RequireLocksAsync(cancellation);
+        // The rehearsal leaves half of the lock table to the clients. pg_upgrade has the server to itself.
+        tool.Jobs = DumpJobs(locks, cluster.DumpLocks, PgUpgrade.MostJobs);
         Directory.CreateDirectory(dumps, UpgradeLayout.OwnerOnly);
-        await DumpAsync(jobs, cancellation);
+        try
+        {
+            await DumpAsync(DumpJobs(locks / 2, cluster.DumpLocks, PgUpgrade.MostJobs), cancellation);
+        }
+        catch
+        {
+            // The backend of a killed dump keeps its locks for as long as it waits for another one.
+            await sessions.TerminateAsync(CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
         RelocateTablespaces();
         // The path of a socket is limited to about 100 bytes.
         DirectoryInfo sockets = Directory.CreateTempSubdirectory("pru-");
@@ -45,15 +56,15 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
         if (!hasStopped) throw UpgradeServers.NotStopped(layout.Staged);
     }
 
-    /// <summary>How many dumps may run at once, so that they share at most half of the lock table.</summary>
-    internal static int DumpJobs(long capacity, long locksEach, int most) =>
-        (int)Math.Clamp(capacity / 2 / Math.Max(locksEach, 1), 1, most);
+    /// <summary>How many dumps may run at once, so that even the largest ones together need at most <paramref name="locks"/>.</summary>
+    internal static int DumpJobs(long locks, IEnumerable<long> needs, int most) =>
+        Enumerable.Range(1, most).LastOrDefault(jobs => needs.OrderDescending().Take(jobs).Sum() <= locks, 1);
 
     /// <summary>
-    /// A full lock table fails the transactions of clients. A single dump may use all of NLOCKENTS (lock.c), because the
-    /// table grows further into spare shared memory.
+    /// Returns the size of the lock table, NLOCKENTS of lock.c. A full table fails the transactions of clients. A single
+    /// dump may use all of that size, because the table grows further into spare shared memory.
     /// </summary>
-    private async Task<int> CountDumpJobsAsync(CancellationToken cancellation)
+    private async Task<long> RequireLocksAsync(CancellationToken cancellation)
     {
         long[] figures = [.. (await OldCluster.QueryAsync(layout.Old, $"""
             SELECT current_setting('{EnforcedParameters.MaxLocks}'),
@@ -61,7 +72,7 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
             WHERE name IN ('max_connections', 'max_prepared_transactions', 'autovacuum_max_workers', 'max_worker_processes', 'max_wal_senders')
             """, cancellation))[0].Select(static text => long.Parse(text, CultureInfo.InvariantCulture))];
         (long each, long slots, long needed) = (figures[0], figures[1], cluster.DumpLocks.DefaultIfEmpty().Max());
-        if (needed <= each * slots) return DumpJobs(each * slots, needed, PgUpgrade.Jobs);
+        if (needed <= each * slots) return each * slots;
         throw new IOException($"the dump of the schema needs {needed} locks, but the lock table is sized for {each * slots}. "
             + $"Run 'patroni-raft edit-config {layout.Old.Scope} --pg {EnforcedParameters.MaxLocks}={each + (needed / slots)}' "
             + $"and 'patroni-raft restart {layout.Old.Scope} --rolling --pending', and run the check again");
@@ -89,12 +100,12 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
             session, $"PostgreSQL {to} cannot restore the roles. Change the role, and run the check again", cancellation);
         // The other restores connect to template1, which this one replaces.
         await RestoreOneAsync("template1", cancellation);
-        await EachAsync(cluster.Databases.Except(["template1"]), PgUpgrade.Jobs, RestoreOneAsync, cancellation);
+        await EachAsync(cluster.Databases.Except(["template1"]), tool.Jobs, RestoreOneAsync, cancellation);
 
         Task RestoreOneAsync(string database, CancellationToken cancellation) => RunAsync("pg_restore",
             [.. common, "--create", "--exit-on-error", $"--dbname={(database == "template1" ? "postgres" : "template1")}",
             .. database is "template1" or "postgres" ? new[] { "--clean" } : [],
-            .. to >= 17 ? new[] { $"--transaction-size={1000 / PgUpgrade.Jobs}" } : [], DumpOf(database)],
+            .. to >= 17 ? new[] { $"--transaction-size={1000 / tool.Jobs}" } : [], DumpOf(database)],
             session, $"PostgreSQL {to} cannot restore the schema of the database {database}. Change or drop the object, and run the check again", cancellation);
     }
 
@@ -131,7 +142,6 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
         }, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
         if (result.IsSuccess) return;
-        if (result.TimedOut) await sessions.TerminateAsync(cancellation);
         string log = Path.Combine(layout.Old.StateDirectory, "pg_upgrade.log");
         DurableFile.Write(log, $"{result.Output}\n{DurableFile.Tail(Path.Combine(dumps, "server.log"), 1 << 16)}");
         throw new IOException($"{failure}: {Summarize(result)} (see {log})");

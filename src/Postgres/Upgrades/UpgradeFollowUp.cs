@@ -1,6 +1,7 @@
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Upgrades;
 
@@ -44,9 +45,15 @@ public static class UpgradeFollowUp
             FROM pg_available_extensions WHERE installed_version <> default_version ORDER BY 1
             """;
         List<string> advice = [];
-        await foreach ((string database, List<string[]> rows) in OldCluster.QueryEachAsync(settings, Outdated, cancellation))
+        foreach ((string database, List<string[]>? rows, VisitFailure? failure) in
+            await OldCluster.QueryEachAsync(settings, Outdated, cancellation))
         {
-            advice.AddRange(rows.Select(row => row[3] == "true"
+            if (failure is not null)
+            {
+                advice.Add($"the extensions of the database {database} were not checked, because {failure.Cause}. "
+                    + "Compare their versions in pg_available_extensions");
+            }
+            advice.AddRange((rows ?? []).Select(row => row[3] == "true"
                 ? $"in the database {database}, run ALTER EXTENSION {row[0]} UPDATE (from {row[1]} to {row[2]})"
                 : $"in the database {database}, {row[0]} has no update path from {row[1]} to {row[2]}; unless it stores data, "
                     + $"run DROP EXTENSION {row[0]}; CREATE EXTENSION {row[0]}"));

@@ -47,9 +47,10 @@ public sealed class CheckCostTests
         Assert.Equal(pauseMs, AdvancePace.After(workMs, nowMs: 0).NextMs);
 
     [Theory]
-    [InlineData(6_000, 1)]
-    [InlineData(1_900, 2)]
-    [InlineData(0, 8)]
-    public void Parallel_dumps_share_half_of_the_lock_table(long tables, int jobs) =>
-        Assert.Equal(jobs, SchemaRehearsal.DumpJobs(capacity: 7_744, tables, most: 8));
+    [InlineData(6_000, 6_000, 1)]
+    [InlineData(1_900, 1_900, 2)]
+    [InlineData(3_000, 200, 5)]
+    [InlineData(0, 0, 8)]
+    public void Parallel_dumps_share_their_part_of_the_lock_table(long largest, long others, int jobs) =>
+        Assert.Equal(jobs, SchemaRehearsal.DumpJobs(locks: 3_872, [.. Enumerable.Repeat(others, 20), largest], most: 8));
 }

@@ -174,6 +174,62 @@ public sealed class DatabaseVisitTests
         foreach (NpgsqlConnection session in sessions) await session.DisposeAsync();
     }
 
+    [Fact]
+    public async Task Database_that_takes_the_name_of_another_is_checked_again()
+    {
+        await using TestInstance primary = await StartAsync("app");
+        DatabaseTour<List<string[]>> tour = new(DatabaseVisitor.Rows("SELECT oid::text FROM pg_database WHERE datname = current_database()"));
+        var visitor = DatabaseVisitor.Of(primary.Settings, Limit);
+        await tour.CatchUpAsync(visitor, Limit, default);
+        await primary.SqlAsync("ALTER DATABASE app RENAME TO old");
+        await primary.SqlAsync("CREATE DATABASE app");
+
+        await tour.CatchUpAsync(visitor, Limit, default, repeats: false);
+        Assert.Equal(await primary.SqlAsync("SELECT oid::text FROM pg_database WHERE datname = 'app'"),
+            tour.Stops.Single(static stop => stop.Database == "app").Value![0][0]);
+    }
+
+    [Fact]
+    public async Task Upgrade_counts_the_locks_of_sequences_and_the_shared_catalogs_once()
+    {
+        await using TestInstance primary = await StartAsync("app1", "app2");
+        OldCluster before = await OldCluster.ReadAsync(primary.Settings, default);
+        await primary.SqlAsync("CREATE TABLE orders (id serial PRIMARY KEY)");
+        await primary.SqlAsync("DO $$ BEGIN FOR i IN 1..5000 LOOP EXECUTE format('CREATE ROLE r%s', i); END LOOP; END $$");
+        long roles = (long)(await primary.SqlAsync("SELECT pg_total_relation_size('pg_authid')"))!;
+
+        OldCluster after = await OldCluster.ReadAsync(primary.Settings, default);
+        Assert.Equal(2, after.DumpLocks.Sum());
+        Assert.InRange(after.CatalogBytes - before.CatalogBytes, roles / 2, roles * 3 / 2);
+    }
+
+    [Fact]
+    public async Task Locked_database_does_not_fail_the_advice_after_an_upgrade()
+    {
+        await using TestInstance primary = await StartAsync("app");
+        await using NpgsqlConnection holder = await RunAsync(primary, "BEGIN; LOCK pg_class", "app");
+        Assert.Contains("the database app were not checked", Assert.Single(await UpgradeFollowUp.AdviseOnExtensionsAsync(primary.Settings, default)));
+    }
+
+    [Fact]
+    public async Task Registration_of_a_proxy_continues_where_its_time_ended()
+    {
+        await using TestInstance primary = await StartAsync("app", "shop");
+        const string role = "patroni_raft_proxy_1", hasRole = $"SELECT to_regrole('{role}') IS NOT NULL";
+        Task<PoolerRoleChange> RegisterAsync(TimeSpan round) =>
+            PoolerRoles.CreateAsync(primary.Settings, role, "secret", inAllDatabases: true, default, round: round);
+
+        foreach (int pending in new[] { 3, 2, 1 }) Assert.Equal(new(null, pending), await RegisterAsync(TimeSpan.Zero));
+        Assert.Equal(false, await primary.SqlAsync(hasRole));
+        Assert.Equal(PoolerRoleChange.Done, await RegisterAsync(TimeSpan.Zero));
+        Assert.Equal(true, await primary.SqlAsync(hasRole));
+        foreach (string database in new[] { "app", "postgres", "shop", "template1" })
+            await (await RunAsync(primary, "DROP FUNCTION patroni_raft.pooler_login", database)).DisposeAsync();
+
+        Assert.Equal(PoolerRoleChange.Done, await RegisterAsync(Limit));
+        await (await RunAsync(primary, "SELECT patroni_raft.pooler_login('')", "app")).DisposeAsync();
+    }
+
     /// <summary>Autovacuum would wait for the locks too.</summary>
     private static async Task<TestInstance> StartAsync(params string[] databases)
     {
