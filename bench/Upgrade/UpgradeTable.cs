@@ -5,7 +5,7 @@ using Patroni.Raft.Bench.Profile;
 
 namespace Patroni.Raft.Bench.Upgrade;
 
-/// <summary>Major upgrades of the production profile over a limited link, beside a bare <c>pg_upgrade --link</c>.</summary>
+/// <summary>Major upgrades of a cluster from <c>init</c> over a limited link, beside a bare <c>pg_upgrade --link</c>.</summary>
 internal sealed partial class UpgradeTable(Workplace workplace, string newPrograms, int megabits)
 {
     private readonly List<Run> runs = [];
@@ -18,7 +18,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         var to = VersionNumber().Match(await Shell.MustAsync(Path.Combine(newPrograms, "postgres"), ["--version"])).Value;
         foreach (var content in Enumerable.Range(0, repetitions).SelectMany(_ => contents))
         {
-            runs.Add(await MeasureAsync(content, to, cancellation));
+            runs.Add(await MeasureAsync(content, to).WaitAsync(cancellation));
             Console.Error.WriteLine($"{DateTime.Now:HH:mm:ss.fff} {runs[^1]}");
         }
 
@@ -40,55 +40,37 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         return !runs.Exists(static run => run.HasFailed);
     }
 
-    private async Task<Run> MeasureAsync(UpgradeContent content, string to, CancellationToken cancellation)
+    private async Task<Run> MeasureAsync(UpgradeContent content, string to)
     {
-        using var hosts = new ProfileHosts(workplace);
-        var options = new ProfileOptions { Network = hosts.Network };
-        await using var profile = new ProductionProfile(hosts, options);
-        try
-        {
-            return await UpgradeAsync().WaitAsync(cancellation);
-        }
-        finally
-        {
-            hosts.SaveLogs($"upgrade-{runs.Count + 1}");
-        }
+        using var cluster = new GuideCluster(workplace, $"upgrade-{runs.Count + 1}");
+        await cluster.StartAsync();
+        var proxy = new GeneratedProxy(cluster);
+        await proxy.StartAsync();
+        await using var writer = new Writer([proxy.ConnectionString], TimeSpan.FromMilliseconds(10));
+        // The cluster, its proxy and its client share the processors with both upgrades.
+        var bare = await new BareUpgrade(workplace.PostgresBin, newPrograms).MeasureAsync(content);
+        var primary = await FillAsync(cluster, content);
+        cluster.Hosts.Network.Limit(ProfileHosts.NumberOf(primary), megabits);
 
-        async Task<Run> UpgradeAsync()
-        {
-            await profile.StartAsync();
-            // The cluster, its proxies and its clients share the processors with both upgrades.
-            var bare = await new BareUpgrade(workplace.PostgresBin, newPrograms).MeasureAsync(content);
-            var primary = await FillAsync(profile, content);
-            hosts.Network.Limit(ProfileHosts.NumberOf(primary), megabits);
-
-            var (since, failed) = (Stopwatch.GetTimestamp(), profile.Writer.Failed);
-            var printed = await new InitAndJoin(hosts, options).RunAsync(primary,
-                ["upgrade", "--to", to, "--bin-dir", newPrograms, "--force", "-c", primary.ClusterFile]);
-            await profile.Writer.MoreAsync(100);
-            var pause = profile.Writer.LongestGapSince(since);
-            var lost = await ProfileOracle.WithoutWritesAsync(profile, () => ProfileOracle.LostCommitsAsync(profile, primary));
-            var sent = profile.Nodes.SelectMany(static node => ManifestSize().Matches(File.ReadAllText(node.Log))).First();
-            return new(content, bare.TotalSeconds, pause.TotalSeconds, Number(Estimate().Match(printed)), Number(sent),
-                profile.Writer.Failed > failed || lost.Count > 0);
-        }
+        var (since, failed) = (Stopwatch.GetTimestamp(), writer.Failed);
+        var printed = await cluster.RunAsync(primary, "upgrade", "--to", to, "--bin-dir", newPrograms, "--force");
+        await writer.MoreAsync(100);
+        await writer.StopAsync();
+        var lost = writer.AcknowledgedRows.Except(await primary.SqlAsync<long[]>("SELECT array(SELECT id FROM written)"));
+        var sent = cluster.Nodes.SelectMany(static node => ManifestSize().Matches(File.ReadAllText(node.Log))).First();
+        return new(content, bare.TotalSeconds, writer.LongestGapSince(since).TotalSeconds, Number(Estimate().Match(printed)),
+            Number(sent), writer.Failed > failed || lost.Any());
     }
 
     /// <summary>Returns the primary, once the standbys and the archive have all of the content.</summary>
-    private static async Task<HarnessNode> FillAsync(ProductionProfile profile, UpgradeContent content)
+    private static async Task<HarnessNode> FillAsync(GuideCluster cluster, UpgradeContent content)
     {
-        var primary = await profile.SettleAsync();
-        // The delayed replay of the read replica would take minutes.
-        SlowCalls.DelayWalReads(profile.ReadReplica, 0);
+        var primary = await cluster.HealthyAsync();
         foreach (var statement in content.Statements()) await primary.SqlAsync(statement);
-        await profile.SwitchWalAsync(1);
-        await ReplicaCheck.CatchUpAsync(primary, [.. profile.Nodes.Except([primary])], ProductionProfile.Patience);
-        await Wait.UntilAsync("the archive to have all WAL", async () =>
-            await primary.SqlAsync<long>("SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'") == 0,
-            ProductionProfile.Patience);
-        foreach (var node in profile.Nodes) await node.SqlAsync("CHECKPOINT");
+        await GuideCluster.CatchUpAsync(primary);
+        foreach (var node in cluster.Nodes) await node.SqlAsync("CHECKPOINT");
         await BareUpgrade.SyncAsync();
-        return await profile.SettleAsync();
+        return await cluster.HealthyAsync();
     }
 
     private static long Number(Match match) => long.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture);
