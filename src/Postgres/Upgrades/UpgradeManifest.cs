@@ -25,9 +25,11 @@ public static partial class UpgradeManifest
     /// <summary>The used length of a changed file that is not included. No file of a standby matches it.</summary>
     private const long Unusable = -1;
 
-    /// <summary>The catalogs of all databases are nearly equal, so the window of 128 MB must span a whole database.</summary>
-    private static readonly ZstandardCompressionOptions Compression =
-        new() { Quality = 1, WindowLog2 = 27, EnableLongDistanceMatching = true };
+    /// <summary>
+    /// The catalogs of all databases are nearly equal, so the window of 128 MB must span a whole database. Level 3 finds
+    /// such distant matches. Long-distance matching gives a similar size, but takes up to five times as long.
+    /// </summary>
+    private static readonly ZstandardCompressionOptions Compression = new() { Quality = 3, WindowLog2 = 27 };
 
     /// <summary>The entries after <c>Compressed</c> are one Zstandard frame.</summary>
     private enum Entry : byte { End, Directory, Tablespace, Content, Link, Compressed }
