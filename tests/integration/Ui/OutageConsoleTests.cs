@@ -37,7 +37,14 @@ public sealed class OutageConsoleTests
             nodes.Any(node => browser.Requests.Contains(node.ApiUrl + path)));
         await AsksAsync("/state", [first]);
 
+        // An open dialog delays the reload, so the page runs through all of its periodic requests with its first policy.
+        await browser.EvaluateAsync("document.body.appendChild(Object.assign(document.createElement('dialog'), { id: 'held' })).show()");
         cluster.StartAll();
+        await cluster.WholeAsync();
+        int Looks() => browser.Requests.Count(request => request == first.ApiUrl + "/state");
+        int looks = Looks();
+        await Wait.UntilAsync("six further looks", () => Looks() > looks + 6);
+        await browser.EvaluateAsync("document.getElementById('held').remove()");
         await AsksAsync("/liveness", cluster.Nodes.Skip(1));
         first.Crash();
         await AsksAsync("/state", cluster.Nodes.Skip(1));

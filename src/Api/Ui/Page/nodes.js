@@ -15,6 +15,7 @@ async function ask(path, {
   method = 'GET', body = undefined, version = undefined, reason = undefined, addressee = undefined,
   base = at, patience = 3000, header = account.header,
 } = {}) {
+  if (!isAdmitted(base)) throw new Error('This page is older than that node. Reload the page.');
   const headers = {};
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   if (version) headers['If-Match'] = version;
@@ -62,13 +63,14 @@ const mayChange = () => account.is === 'none' || account.is === 'given';
 // With managed TLS, a node that advertises HTTP also serves HTTPS.
 const apiOf = peer => peer.api_url.replace(/^http:/, location.protocol);
 const urlOf = peer => new URL(apiOf(peer).replace(/\/*$/, '/'), home).href;
+const isAdmitted = url => [home, ...admitted.map(one => urlOf({ api_url: one }))].some(one => new URL(one).host === new URL(url).host);
 
 function rememberOthers(state) {
   const known = Object.values(state.peers);
   // A starting agent learns of the nodes one by one. Without a new policy, the page could not go on with another node.
   const needsPolicy = admitted.length < Math.min(3, known.length);
   if (needsPolicy && at === home && !document.querySelector('dialog[open]')) location.reload();
-  others = known.filter(peer => admitted.includes(peer.api_url)).map(urlOf);
+  others = known.map(urlOf).filter(isAdmitted);
   witnesses = Object.values(state.peers).filter(peer => peer.kind === 'witness').map(urlOf);
 }
 
