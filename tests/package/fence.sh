@@ -3,6 +3,10 @@
 
 prepare_fence_hosts() {
   local name
+  if [ ! -d /sys/kernel/tracing/instances ]; then
+    echo "tracefs is not mounted; run: mount -t tracefs tracefs /sys/kernel/tracing"
+    return 1
+  fi
   boot_production_hosts --capability=CAP_IPC_LOCK --bind=/sys/kernel/tracing:/mnt/tracing || return
   for name in "${hosts[@]}"; do
     as_client scp -q -F "$dir/ssh_config" "$root/tests/package/fence.py" "$root/tests/package/limits" "$name:" &&
