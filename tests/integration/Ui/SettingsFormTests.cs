@@ -10,11 +10,19 @@ public sealed class SettingsFormTests(SharedCluster shared)
 {
     private const string NewName = """document.querySelector('[aria-label="Another key of postgresql.parameters"]')""";
 
+    /// <summary>The page's first question about its rights gets no answer, so the form is opened before that answer.</summary>
+    private const string HoldFirstCheck = """
+        const send = fetch;
+        let checks = 0;
+        fetch = (url, options) => url.endsWith('config/check') && checks++ === 0 ? new Promise(() => {}) : send(url, options);
+        """;
+
     [Fact]
     public Task Parameter_that_a_search_does_not_find_is_added_once_and_saved_as_typed() => shared.RunAsync(async cluster =>
     {
         TestNode primary = await cluster.PrimaryAsync();
         await using Browser browser = await Browser.StartAsync();
+        await browser.CommandAsync("Page.addScriptToEvaluateOnNewDocument", new() { ["source"] = HoldFirstCheck });
         await browser.OpenAsync(primary.ApiUrl + "/ui/");
         await browser.UntilAsync("the form to be offered", "document.querySelector('[data-do=settings]')");
         await browser.EvaluateAsync("document.querySelector('[data-do=settings]').click()");

@@ -171,9 +171,12 @@ function story(part) {
 }
 
 const actions = { story, settings, switchover, pause, signIn, node: button => member(button.dataset.name) };
-document.addEventListener('click', event => {
+document.addEventListener('click', async event => {
   const button = event.target.closest('[data-do]');
-  if (button) actions[button.dataset.do](button);
+  if (!button) return;
+  // A dialog that opened before the rights are known would stay read-only.
+  if (account.is === 'asked') await learnRights();
+  actions[button.dataset.do](button);
 });
 new ResizeObserver(() => { if (seen.cluster) drawEdges(); }).observe(byId('topology'));
 
