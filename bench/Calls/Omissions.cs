@@ -5,7 +5,7 @@ internal static class Omissions
 {
     public static (string Reason, string[] Names)[] All { get; } =
     [
-        ("Major upgrades have their own benchmark", ["upgrade rollback", "upgrade finish"]),
+        ("Needs a major upgrade. Only its write pause has a benchmark", ["upgrade rollback", "upgrade finish"]),
         ("Runs until the user ends it", ["watch", "GET /events/stream"]),
         ("Does not use the cluster's data", ["sandbox", "witness", "migrate"]),
         ("Needs a second cluster", ["demote-cluster", "promote-cluster", "dr rebuild"]),

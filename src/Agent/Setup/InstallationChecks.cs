@@ -26,7 +26,7 @@ public static class InstallationChecks
             null => NotChecked("extensions", $"the extension directory of {installed.BinDirectory} was not found"),
             [] when server.UnreadDatabases > 0 => NotChecked("extensions",
                 $"{server.UnreadDatabases} databases were locked, refused the agent or were not read in time; run the command again, "
-                    + "and it continues with those databases"),
+                    + "and it continues with those databases. If the number stays, check pg_locks and pg_hba.conf"),
             [] => new("extensions", Ok, "all extensions in use are installed"),
             var missing => new("extensions", Failed,
                 $"install these extensions: {string.Join(", ", missing.Select(name => $"{name} (used in the database {server.Extensions[name]})"))}"),
