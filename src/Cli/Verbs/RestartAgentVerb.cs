@@ -81,7 +81,7 @@ internal sealed class RestartAgentVerb(ApiClient api, int seconds, TextWriter ou
     /// <summary>Returns a restart or the end. Only a cluster that this command has disturbed gets time to recover.</summary>
     private async Task<(AgentSurvey Survey, RolloutStep Step)> AwaitStepAsync(HashSet<NodeName> restarted, CancellationToken cancellation)
     {
-        RolloutStep? shown = null;
+        string? shown = null;
         for (var waited = Stopwatch.StartNew(); ; await Task.Delay(Pause, cancellation))
         {
             bool isPatient = restarted.Count > 0 && waited.Elapsed.TotalSeconds < seconds;
@@ -102,9 +102,9 @@ internal sealed class RestartAgentVerb(ApiClient api, int seconds, TextWriter ou
             if (step is RolloutStep.NewerAgent(var newer)) throw DifferentVersion(newer);
             var (cause, advice) = Explain(step, survey);
             if (!isPatient) throw new CliException($"The upgrade of the agents has stopped, because {cause}. {advice}");
-            if (step == shown || waited.Elapsed < ClusterClient.UsualPatience) continue;
+            if (cause == shown || waited.Elapsed < ClusterClient.UsualPatience) continue;
             output.WriteLine($"Waiting, because {cause}");
-            shown = step;
+            shown = cause;
         }
     }
 
@@ -112,7 +112,10 @@ internal sealed class RestartAgentVerb(ApiClient api, int seconds, TextWriter ou
     {
         RolloutStep.Unhealthy(var cause) => (cause, "Check 'patroni-raft list', repair the node, and repeat the command."
             + (survey.Rollout.Older.IsEmpty ? "" : " To continue without the repair, run 'patroni-raft restart-agent NODE' "
-                + $"for these nodes, in this order: {string.Join(", ", survey.Rollout.Older.Select(static agent => agent.Node))}.")),
+                + $"for these nodes, in this order: {string.Join(", ", survey.Rollout.Older.Select(static agent => agent.Node))}."
+                + (survey.Rollout.EndsDowngrade ? " A downgrade is no longer possible once every agent is upgraded." : ""))),
+        RolloutStep.AwaitBackup(var run) => ($"a restart of the agent would interrupt the {run.Title} on {run.Owner}",
+            "Wait for its end or run 'patroni-raft backup cancel', and repeat the command."),
         RolloutStep.NoLeader =>
             ("the cluster has no leader", "Run 'patroni-raft explain' to find the cause, and repeat the command when there is a leader."),
         _ => ("the cluster has not raised its feature level", "All agents are upgraded. Check 'patroni-raft doctor'."),

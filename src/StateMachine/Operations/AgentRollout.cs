@@ -46,9 +46,14 @@ public sealed class AgentRollout(ClusterState state, IReadOnlyDictionary<NodeNam
         // The health in such a report is that of the former agent.
         if (Older.FirstOrDefault(agent => restarted.Contains(agent.Node)) is { } silent)
             return new RolloutStep.Unhealthy($"the new agent of {silent.Node} has not reported yet");
-        if (Older is [var next, ..]) return new RolloutStep.Restart(next.Node);
+        if (Older is [var next, ..])
+            return LongRunOn(next.Node) is { } run ? new RolloutStep.AwaitBackup(run) : new RolloutStep.Restart(next.Node);
         return EndsDowngrade && restarted.Count > 0 ? new RolloutStep.AwaitRaise() : new RolloutStep.Finished();
     }
+
+    /// <summary>A restart interrupts the run, which then begins again. Only an audit is cheap to repeat.</summary>
+    private BackupRun? LongRunOn(NodeName node) =>
+        state.Backups?.Open is ({ IsBackup: true } or { Kind: BackupKind.Verify }) and var run && run.Owner == node ? run : null;
 
     private string? VersionOf(Peer peer) => peer.Kind == PeerKind.Witness
         ? ready.GetValueOrDefault(peer.Name)
@@ -79,6 +84,10 @@ public abstract record RolloutStep
     /// <summary>No agent may restart, because the cluster could not spare it.</summary>
     /// <param name="Cause">Names the node and its fault.</param>
     public sealed record Unhealthy(string Cause) : RolloutStep;
+
+    /// <summary>The next restart would discard the work of a backup or a verification.</summary>
+    /// <param name="Run">The open run of the next agent.</param>
+    public sealed record AwaitBackup(BackupRun Run) : RolloutStep;
 
     /// <summary>No agent may restart before an election has ended.</summary>
     public sealed record NoLeader : RolloutStep;

@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
@@ -75,6 +76,28 @@ public sealed class AgentRolloutTests
     {
         Run(B, New, PostgresState.Stopped);
         Assert.IsType<RolloutStep.Unhealthy>(Next);
+    }
+
+    [Theory]
+    [InlineData(BackupKind.Full)]
+    [InlineData(BackupKind.Verify)]
+    public void Only_the_owner_of_a_run_waits_for_its_end(BackupKind kind)
+    {
+        cluster.Accept(new PatchConfig("""{"backup": {"repository": "/r#1"}}""", 0));
+        Record(BackupRules.Start(cluster.State, BackupKind.Full, BackupCause.Operator));
+        Succeed();
+        Record(BackupRules.Start(cluster.State, kind, BackupCause.Operator));
+        Assert.Equal(new RolloutStep.Restart(W), Next);
+
+        Run(W, New);
+        Run(B, New);
+        Assert.Equal(kind, Assert.IsType<RolloutStep.AwaitBackup>(Next).Run.Kind);
+
+        Succeed();
+        Assert.Equal(new RolloutStep.Restart(A), Next);
+
+        void Record(BackupRun run) => cluster.Accept(new RecordBackup(cluster.State.Backups!.Version, run));
+        void Succeed() => Record(cluster.State.Backups!.Open! with { Status = BackupStatus.Succeeded });
     }
 
     [Fact]
