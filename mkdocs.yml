@@ -88,6 +88,7 @@ nav:
       - PostgreSQL management: contributing/postgres.md
       - Testing: contributing/testing.md
       - Benchmark methods: contributing/benchmarks.md
+      - Cost of each command: contributing/command-costs.md
       - Time limits: contributing/time-limits.md
       - Design decisions:
           - contributing/decisions/README.md

@@ -51,7 +51,7 @@ internal static class DataConditionKinds
             "There is no backup since the setup, a major upgrade or a restore.",
             "Wait for the full backup that the primary takes."),
         new("backup.not-set-up", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Nothing,
-            "A production cluster takes no backups.",
+            "The cluster takes no backups.",
             "Run `patroni-raft backup setup`, or set `backup.disabled`."),
         new("backup.overdue", Severity.Warning, Rank.None, Copies.Trusted, HiddenBy.Problem("backup.failed"),
             "The last backup is too old.",

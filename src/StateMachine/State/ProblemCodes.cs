@@ -79,7 +79,7 @@ public static class ProblemCodes
     public const string BackupLost = "backup.lost";
     /// <summary>There is no backup since the setup, an upgrade or a restore.</summary>
     public const string BackupMissing = "backup.missing";
-    /// <summary>A production cluster takes no backups.</summary>
+    /// <summary>The cluster takes no backups.</summary>
     public const string BackupNotSetUp = "backup.not-set-up";
     /// <summary>The last backup is too old.</summary>
     public const string BackupOverdue = "backup.overdue";
