@@ -93,6 +93,7 @@ public sealed partial class ActionExecutor
             + "PostgreSQL was started"), false);
         ImmutableArray<string> options = files.CommandLine(mode, control);
         var request = new LaunchRequest(mode, epoch, timeline is null ? options : options.Add($"{ForeignTimelines.Option}{timeline}"));
+        long launchedMs = BootClock.NowMs;
         LaunchResult launch = instance.Controller.Launch(request);
         // A guard that an earlier version has started takes a running archive_command for a part of PostgreSQL.
         for (long endsMs = BootClock.NowMs + limits.StartMs;
@@ -108,7 +109,8 @@ public sealed partial class ActionExecutor
         {
             // The socket lock of a killed server outlasts a rewind or a re-clone, and another process may have its process ID by now.
             bool wasLocked = (await StaleLockFiles.RemoveSocketLocksAsync(instance.Settings, instance.Controller, cancellation)).Count > 0;
-            return (new($"PostgreSQL exited during startup: {exited.Why}"), exited.GaveUp && !wasLocked);
+            string why = instance.Controller.WasFencedSince(launchedMs) ? "automatic fencing killed it" : exited.Why;
+            return (new($"PostgreSQL exited during startup: {why}"), exited.GaveUp && !wasLocked);
         }
         // Whoever recovers has taken all that a start judges.
         if (result is StartProgress.Ready || PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Starting })

@@ -32,6 +32,7 @@ public sealed partial class InstanceController : IDisposable
     private Postmaster? current;
     // The thread that waits for the exit can learn of it later than a fence does.
     private volatile Postmaster? fenced;
+    private long lastKillMs = long.MinValue;
     private volatile VerifiedStopped? lastProof;
     private Task trimming = Task.CompletedTask;
     private DetachedLog? detachedLog;
@@ -349,6 +350,7 @@ public sealed partial class InstanceController : IDisposable
                 if (fence.Strike(target, launcher.OrphansGoTo) && TryVerify(fence.Table, out InstanceProcesses none) is { } proof)
                 {
                     fenced = target ?? fenced;
+                    if (fence.Killed > 0) lastKillMs = BootClock.NowMs;
                     TimeSpan elapsed = Stopwatch.GetElapsedTime(begin);
                     LogFenced(DataDir, fence.Killed, elapsed.TotalMilliseconds);
                     return new(proof, fence.Killed, Signalled(), elapsed, none);
@@ -396,6 +398,12 @@ public sealed partial class InstanceController : IDisposable
         _ = Libc.Kill(Environment.ProcessId, 0);
         _ = home.Writers.IsOn(Environment.ProcessId);
         _ = ProcessKinds.Of(fence.Table, Environment.ProcessId);
+    }
+
+    /// <summary>Whether a fence has killed a process since this time of <see cref="BootClock"/>. Waits for a running fence.</summary>
+    public bool WasFencedSince(long sinceMs)
+    {
+        lock (fenceGate) return lastKillMs >= sinceMs;
     }
 
     /// <summary><see cref="Fence"/> on a thread of its own, so that a starved thread pool does not delay it.</summary>

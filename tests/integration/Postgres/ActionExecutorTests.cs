@@ -125,8 +125,33 @@ public sealed class ActionExecutorTests
         await standby.UntilAsync(s => s.Receiver is { IsStreaming: true });
     }
 
-    private static LocalInstance Local(TestInstance instance) =>
-        new(instance.Settings, new GuardKeeper(instance.Settings.DataDir, new("/bin/false", []), NullLogger<GuardKeeper>.Instance), NullLoggerFactory.Instance);
+    [Fact]
+    public async Task Start_that_is_fenced_does_not_blame_PostgreSQL()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("a");
+        await using TestInstance standby = await TestInstance.StandbyOfAsync(primary, "b");
+        await standby.StopAsync();
+        string program = Path.Combine(standby.Root, "postgres"), launched = program + ".launched";
+        await File.WriteAllTextAsync(program, $"""
+            #!/bin/sh
+            case " $* " in *" -C "* | *" --version "*) ;; *) : >{launched}; exec sleep 600 ;; esac
+            exec {Product.PostgresBinaries}/postgres "$@"
+            """);
+        File.SetUnixFileMode(program, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        await using LocalInstance local = Local(standby.Settings with { BinName = standby.Settings.BinName.SetItem("postgres", program) });
+
+        ClusterState state = StateWith(primary, (await primary.StatusAsync()).SystemIdentifier);
+        Task<string?> start = RunAsync(local, new StartStandbyAction(Leader), state);
+        await Wait.UntilAsync("the launch", () => start.IsCompleted || (File.Exists(launched) && local.Controller.Current is not null));
+        await local.Controller.FenceAsync(TimeSpan.FromSeconds(Wait.Seconds));
+
+        Assert.Contains("automatic fencing", await start, StringComparison.Ordinal);
+    }
+
+    private static LocalInstance Local(TestInstance instance) => Local(instance.Settings);
+
+    private static LocalInstance Local(PostgresSettings settings) =>
+        new(settings, new GuardKeeper(settings.DataDir, new("/bin/false", []), NullLogger<GuardKeeper>.Instance), NullLoggerFactory.Instance);
 
     private static ClusterState StateWith(TestInstance leader, ulong system) => ClusterState.Empty with
     {
