@@ -121,7 +121,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             ActionProgress = parts.Actions.Progress is { Length: > 0 } progress ? progress : view.Report.ActionProgress,
             RunningAction = parts.Actions.Running?.Kind,
             Raft = RaftViews.Of(figures),
-            IsReplaying = !view.StateIsCurrent,
+            IsReplaying = !view.Observed.HasCaughtUp,
             IsRemoved = voter.Raft.IsRemoved,
             Upstream = (view.Server as StandbyServer)?.Upstream,
             Synchronous = SyncView.Of(known.Sync.Progress, now, view.UnixNowMs, seen.Status),

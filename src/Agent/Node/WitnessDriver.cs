@@ -121,7 +121,7 @@ internal sealed partial class WitnessDriver : IDriver
         Self = voter.Self,
         Scope = voter.Configuration.Current.Scope,
         // Read before the state, which is then at least as new.
-        IsReplaying = !voter.Cluster.Current.IsCurrent,
+        IsReplaying = !voter.Cluster.Current.HasCaughtUp,
         State = voter.Cluster.Current.State,
         LeaseAtMs = voter.Cluster.Current.Clock.LeaseAtMs,
         Report = new()

@@ -17,7 +17,7 @@ internal static class ClusterOperationEndpoints
     /// <summary>Responds from this node's state, also without a quorum.</summary>
     public static async Task List(HttpContext context, ApiContext api)
     {
-        ClusterState state = (await api.CurrentViewAsync()).State;
+        ClusterState state = (await api.CurrentViewAsync(context.RequestAborted)).State;
         bool isProven = await api.Access.IsProvenAsync(context);
         await Reply.Json(context,
             new OperationsResponse(Available: true, [.. (state.Operations ?? []).Select(one => Info(api, one, state, isProven))]));

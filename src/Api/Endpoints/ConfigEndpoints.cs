@@ -45,7 +45,7 @@ internal static class ConfigEndpoints
 
     public static async Task Get(HttpContext context, ApiContext api)
     {
-        StatusView view = await api.CurrentViewAsync();
+        StatusView view = await api.CurrentViewAsync(context.RequestAborted);
         if (view.State.SystemIdentifier == 0)
         {
             await Reply.Text(context, 502, NotInitialized);

@@ -12,7 +12,7 @@ internal static class StatusEndpoints
 
     public static async Task Cluster(HttpContext context, ApiContext api)
     {
-        StatusView view = await api.CurrentViewAsync();
+        StatusView view = await api.CurrentViewAsync(context.RequestAborted);
         bool isProven = view.State.Operation is not null && await api.Access.IsProvenAsync(context);
         await Reply.Json(context, 200, isProven ? ClusterDocument.ToBytes(ClusterDocument.Build(view.Snapshot, isProven)) : view.Cluster);
     }
@@ -21,7 +21,7 @@ internal static class StatusEndpoints
 
     public static async Task State(HttpContext context, ApiContext api)
     {
-        StatusView view = await api.CurrentViewAsync();
+        StatusView view = await api.CurrentViewAsync(context.RequestAborted);
         await Reply.Json(context, StateDocument.Build(view.State, view.Snapshot.Site, await api.Access.IsProvenAsync(context)));
     }
 

@@ -15,7 +15,8 @@ namespace Patroni.Raft.Api.Hosting;
 /// <summary>What all endpoints share: the node, the options and the view of the newest snapshot.</summary>
 internal sealed class ApiContext(INode node, ApiOptions options)
 {
-    private static readonly TimeSpan ReplayLimit = TimeSpan.FromSeconds(3);
+    /// <summary>How long after its start an agent expects to hear from a Raft leader.</summary>
+    private static readonly TimeSpan SearchLimit = TimeSpan.FromSeconds(3);
     private volatile ApiOptions options = options;
     private StatusView view = new(node.Snapshot);
     private ClusterState newest = ClusterState.Empty;
@@ -78,18 +79,22 @@ internal sealed class ApiContext(INode node, ApiOptions options)
     }
 
     /// <summary>
-    /// The same, but an agent that has found its group gets a moment to finish its replay. Until then, its state is one
-    /// of the cluster's past, with an old leader and old settings.
+    /// The same, but a starting agent first catches up with its group. Until then, its state is one of the cluster's past,
+    /// with an old leader and old settings. An agent that finds no group responds with the state that it has.
     /// </summary>
-    public async ValueTask<StatusView> CurrentViewAsync()
+    /// <exception cref="ClusterUnavailableException">The agent knows a Raft leader, but has not caught up in time.</exception>
+    public async ValueTask<StatusView> CurrentViewAsync(CancellationToken cancellation)
     {
-        for (Task? limit = null; ;)
+        for (Task? limit = null; limit is not { IsCompleted: true } && IsSearching(View.Snapshot);)
         {
-            StatusView current = View;
-            if (!current.Snapshot.IsReplaying || IsolatedView.Applies(current.Snapshot) || limit is { IsCompleted: true }) return current;
-            limit ??= Task.Delay(ReplayLimit, Stopping);
+            limit ??= Task.Delay(SearchLimit, Stopping);
             await Task.WhenAny(node.NextSnapshotAsync(), limit);
         }
+        if (View.Snapshot is { IsReplaying: true } snapshot && !IsolatedView.Applies(snapshot)) await ReadAsync(cancellation);
+        return View;
+
+        static bool IsSearching(NodeSnapshot snapshot) =>
+            snapshot.IsReplaying && IsolatedView.Applies(snapshot) && snapshot.GroupSilentMs < SearchLimit.TotalMilliseconds;
     }
 
     /// <summary>

@@ -25,6 +25,7 @@ internal static class RouteTable
     private static readonly RouteResponse NotInMode = new(409, "The member is not in this mode.");
     private static readonly RouteResponse InvalidTime = new(422, "The scheduled time is invalid or in the past.");
     private static readonly RouteResponse NoQuorum = new(503, "No quorum.");
+    private static readonly RouteResponse Replaying = new(503, "The starting agent could not catch up with the Raft log.");
     private static readonly RouteResponse Unavailable = new(503, "There is no quorum, or the operation is currently not possible.");
 
     private static readonly RouteResponse NotRaftLeader =
@@ -50,7 +51,7 @@ internal static class RouteTable
             .Returns<StatusResponse>("The status document."),
         Route("GET", "/cluster", Open, StatusEndpoints.Cluster)
             .About("Members of the cluster.")
-            .Returns<ClusterResponse>("The cluster."),
+            .Returns<ClusterResponse>("The cluster.").Returns(Replaying),
         Route("DELETE", "/cluster", Operator, RemovalEndpoints.Remove)
             .About("Remove the cluster state. Data directories are kept.",
                 "First pause the cluster, stop the leader's PostgreSQL and agent, and wait for the lease to expire. "
@@ -64,7 +65,7 @@ internal static class RouteTable
         Route("GET", "/state", OpenOrOperator, StatusEndpoints.State)
             .About("The cluster state.",
                 "Uses the names of Patroni's DCS keys, and adds sync_set, lifecycle, generation, feature_level, revision, peers and standby_cluster.")
-            .Returns<StateResponse>("The state."),
+            .Returns<StateResponse>("The state.").Returns(Replaying),
         Route("GET", "/metrics", Open, StatusEndpoints.Metrics)
             .About("Metrics in Prometheus' text format.")
             .Returns(200, "The metrics."),
@@ -129,7 +130,8 @@ internal static class RouteTable
     [
         Route("GET", "/config", OpenOrOperator, ConfigEndpoints.Get)
             .About("The dynamic configuration, without defaults.", "A client without write access gets `<masked>` in place of free text.")
-            .Returns<SettingMap>("The configuration; ETag is its version.").Returns(502, "The cluster is not initialized."),
+            .Returns<SettingMap>("The configuration; ETag is its version.").Returns(502, "The cluster is not initialized.")
+            .Returns(Replaying),
         ConfigChange("PATCH", "/config", ConfigEndpoints.Patch).About("Merge changes into the dynamic configuration. A null value removes a key."),
         ConfigChange("PUT", "/config", ConfigEndpoints.Replace).About("Replace the dynamic configuration."),
         // A POST, so that a client that omits the last part of the path changes nothing.
@@ -187,7 +189,7 @@ internal static class RouteTable
     [
         Route("GET", "/operations", OpenOrOperator, ClusterOperationEndpoints.List)
             .About("The running operation and the recent ones, oldest first.")
-            .Returns<OperationsResponse>("The operations."),
+            .Returns<OperationsResponse>("The operations.").Returns(Replaying),
         Route("POST", "/operations", Operator, ClusterOperationEndpoints.Start)
             .About("Start an operation, or only check it.")
             .Takes<OperationRequest>()
