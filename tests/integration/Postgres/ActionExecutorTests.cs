@@ -138,20 +138,25 @@ public sealed class ActionExecutorTests
             exec {Product.PostgresBinaries}/postgres "$@"
             """);
         File.SetUnixFileMode(program, UnixFileMode.UserRead | UnixFileMode.UserExecute);
-        await using LocalInstance local = Local(standby.Settings with { BinName = standby.Settings.BinName.SetItem("postgres", program) });
+        PostgresSettings settings = standby.Settings with { BinName = standby.Settings.BinName.SetItem("postgres", program) };
+        using var guard = new GuardKeeper(settings.DataDir, new(Product.Program, []), NullLogger<GuardKeeper>.Instance);
+        Assert.Null(guard.Prepare());
+        guard.Start();
+        await Wait.UntilAsync("the guard", () => guard.Pid is not null);
+        await using var local = new LocalInstance(settings, guard, NullLoggerFactory.Instance);
 
         ClusterState state = StateWith(primary, (await primary.StatusAsync()).SystemIdentifier);
         Task<string?> start = RunAsync(local, new StartStandbyAction(Leader), state);
         await Wait.UntilAsync("the launch", () => start.IsCompleted || (File.Exists(launched) && local.Controller.Current is not null));
         await local.Controller.FenceAsync(TimeSpan.FromSeconds(Wait.Seconds));
+        string? failure = await start;
+        guard.End(TimeSpan.FromSeconds(Wait.Seconds));
 
-        Assert.Contains("automatic fencing", await start, StringComparison.Ordinal);
+        Assert.Equal("PostgreSQL exited during startup: automatic fencing killed it", failure);
     }
 
-    private static LocalInstance Local(TestInstance instance) => Local(instance.Settings);
-
-    private static LocalInstance Local(PostgresSettings settings) =>
-        new(settings, new GuardKeeper(settings.DataDir, new("/bin/false", []), NullLogger<GuardKeeper>.Instance), NullLoggerFactory.Instance);
+    private static LocalInstance Local(TestInstance instance) =>
+        new(instance.Settings, new GuardKeeper(instance.Settings.DataDir, new("/bin/false", []), NullLogger<GuardKeeper>.Instance), NullLoggerFactory.Instance);
 
     private static ClusterState StateWith(TestInstance leader, ulong system) => ClusterState.Empty with
     {
