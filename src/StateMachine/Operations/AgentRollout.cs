@@ -47,13 +47,13 @@ public sealed class AgentRollout(ClusterState state, IReadOnlyDictionary<NodeNam
         if (Older.FirstOrDefault(agent => restarted.Contains(agent.Node)) is { } silent)
             return new RolloutStep.Unhealthy($"the new agent of {silent.Node} has not reported yet");
         if (Older is [var next, ..])
-            return LongRunOn(next.Node) is { } run ? new RolloutStep.AwaitBackup(run) : new RolloutStep.Restart(next.Node);
+        {
+            return state.Backups?.Open is { } run && run.Owner == next.Node
+                ? new RolloutStep.AwaitBackup(run)
+                : new RolloutStep.Restart(next.Node);
+        }
         return EndsDowngrade && restarted.Count > 0 ? new RolloutStep.AwaitRaise() : new RolloutStep.Finished();
     }
-
-    /// <summary>A restart interrupts the run, which then begins again. Only an audit is cheap to repeat.</summary>
-    private BackupRun? LongRunOn(NodeName node) =>
-        state.Backups?.Open is ({ IsBackup: true } or { Kind: BackupKind.Verify }) and var run && run.Owner == node ? run : null;
 
     private string? VersionOf(Peer peer) => peer.Kind == PeerKind.Witness
         ? ready.GetValueOrDefault(peer.Name)
