@@ -90,7 +90,15 @@ internal sealed class ApiContext(INode node, ApiOptions options)
             limit ??= Task.Delay(SearchLimit, Stopping);
             await Task.WhenAny(node.NextSnapshotAsync(), limit);
         }
-        if (View.Snapshot is { IsReplaying: true } snapshot && !IsolatedView.Applies(snapshot)) await ReadAsync(cancellation);
+        try
+        {
+            if (View.Snapshot is { IsReplaying: true } snapshot && !IsolatedView.Applies(snapshot)) await ReadAsync(cancellation);
+        }
+        catch (ClusterUnavailableException error)
+        {
+            throw new ClusterUnavailableException("This agent has not caught up with the Raft log since its start. Ask "
+                + "another node. If this continues, check this agent's log and the disk of its Raft directory.", error);
+        }
         return View;
 
         static bool IsSearching(NodeSnapshot snapshot) =>

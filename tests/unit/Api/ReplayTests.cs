@@ -38,7 +38,9 @@ public sealed class ReplayTests
         api.Node.HasQuorum = false;
 
         api.Node.Snapshot = past;
-        Assert.Equal(503, (await api.SendAsync("GET", "/cluster")).Status);
+        var refusal = await api.SendAsync("GET", "/cluster");
+        Assert.Equal(503, refusal.Status);
+        Assert.Contains("Ask another node.", refusal.Text);
         api.Node.Snapshot = Isolated(past, silentMs: 60_000);
         Assert.Equal(200, (await api.SendAsync("GET", "/cluster")).Status);
     }
