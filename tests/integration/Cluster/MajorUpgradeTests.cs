@@ -113,6 +113,8 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
         dcs["ttl"] = 10;
         dcs["retry_timeout"] = 4;
         dcs["postgresql"]!["parameters"]!["wal_level"] = "logical";
+        // The slot has no streaming consumer, and pg_upgrade counts an automatic ANALYZE as an unread change.
+        dcs["postgresql"]!["parameters"]!["autovacuum"] = "off";
         dcs["postgresql"]!["parameters"]!["work_mem"] = "7MB";
         foreach (TestNode node in cluster.Nodes)
         {
