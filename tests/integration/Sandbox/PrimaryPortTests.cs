@@ -29,7 +29,7 @@ public sealed class PrimaryPortTests : IDisposable
             psql -XqAt "$url" -c 'INSERT INTO t VALUES (inet_server_port())' \
               -c "SELECT 'result', count(DISTINCT port), count(*) - count(port) = $attempts FROM t"
             """);
-        File.WriteAllText(Path.Combine(project.Root, "calm.yml"), "ttl: 60");
+        File.WriteAllText(Path.Combine(project.Root, "calm.yml"), "ttl: 60\npostgresql: {parameters: {wrok_mem: 1MB}}");
         BackgroundProgram sandbox = project.Start(
             $"env SANDBOX_PASSWORD=for-ci patroni-raft sandbox --config calm.yml --listen 127.0.0.9 --port {port} --wait-ready "
             + "--schedule lost-ack:0:300,switchover:0,lost-ack:0:0.1 --no-shrink --json report.json -- sh app.sh");
@@ -38,6 +38,7 @@ public sealed class PrimaryPortTests : IDisposable
         Assert.Equal("2|t", await sandbox.LineAsync("result|"));
         Assert.Equal([false, false, true], project.Report["runs"]![0]!["faults"]!.AsArray().Select(static fault => (bool)fault!["missed"]!));
         Assert.Contains("Warning: 1 of the lost-ack", sandbox.Output);
+        Assert.Contains("wrok_mem", sandbox.Output);
     }
 
     // The occupied port ends each sandbox after it has printed its schedule, and before it starts a node.

@@ -9,6 +9,7 @@ using Patroni.Raft.Postgres.Queries;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Sandbox.Cluster;
 
@@ -108,8 +109,19 @@ internal sealed class SandboxCluster : IDisposable
     /// <summary>Requests a switchover to any standby. Returns the reason for a refusal, or null.</summary>
     public async Task<string?> SwitchOverAsync(SandboxNode primary, CancellationToken cancellation)
     {
-        (bool succeeded, string body) = await PostAsync(primary, "/switchover", $$"""{"leader": "{{primary.Name}}"}""", cancellation);
-        return succeeded ? null : body;
+        using var request = new HttpRequestMessage(HttpMethod.Post, primary.ApiUrl + "/switchover");
+        request.Content = new StringContent($$"""{"leader": "{{primary.Name}}"}""", Encoding.UTF8, "application/json");
+        request.Headers.Authorization =
+            new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{ApiUser}:{Password}")));
+        try
+        {
+            using HttpResponseMessage response = await http.SendAsync(request, cancellation);
+            return response.IsSuccessStatusCode ? null : (await response.Content.ReadAsStringAsync(cancellation)).Trim();
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException && !cancellation.IsCancellationRequested)
+        {
+            return ErrorText.Of(e);
+        }
     }
 
     /// <summary>The nodes in the same site. Without <c>--sites</c>, each node is a site of its own.</summary>
@@ -141,29 +153,13 @@ internal sealed class SandboxCluster : IDisposable
         foreach (SandboxNode node in Nodes) node.Dispose();
     }
 
-    private async Task<(bool Succeeded, string Body)> PostAsync(SandboxNode node, string path, string json, CancellationToken cancellation)
-    {
-        using var request = new HttpRequestMessage(HttpMethod.Post, node.ApiUrl + path) { Content = new StringContent(json, Encoding.UTF8, "application/json") };
-        request.Headers.Authorization = new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{ApiUser}:{Password}")));
-        try
-        {
-            using HttpResponseMessage response = await http.SendAsync(request, cancellation);
-            return (response.IsSuccessStatusCode, (await response.Content.ReadAsStringAsync(cancellation)).Trim());
-        }
-        catch (Exception e) when (e is HttpRequestException or OperationCanceledException && !cancellation.IsCancellationRequested)
-        {
-            return (false, ErrorText.Of(e));
-        }
-    }
-
     /// <summary>Only the installed PostgreSQL knows which of the user's parameters it refuses.</summary>
     private async Task ReportIgnoredParametersAsync(SandboxNode node, CancellationToken cancellation)
     {
-        if (await PostAsync(node, "/raft/inspection", """{"full": true}""", cancellation) is not (true, var body)) return;
-        foreach (JsonNode? finding in JsonNode.Parse(body)?["findings"]?.AsArray() ?? [])
+        string status = await Poll.ForAsync("the primary's status", Patience, () => node.GetAsync("/patroni"), cancellation);
+        foreach (JsonNode? problem in JsonNode.Parse(status)?["raft"]?["problems"]?.AsArray() ?? [])
         {
-            if ((string?)finding?["check"] == "configuration" && (string?)finding["message"] is { } message
-                && message.IndexOf("postgresql.parameters", StringComparison.Ordinal) is >= 0 and var start) Plan.Warn?.Invoke(message[start..]);
+            if ((string?)problem?["code"] == ProblemCodes.Configuration) Plan.Warn?.Invoke($"{problem["message"]}");
         }
     }
 
