@@ -77,6 +77,8 @@ internal static class ElectionDecisions
 
     /// <summary>
     /// The operator's recovery target stays, unless the election has no winner and this member would win without it.
+    /// The member withdraws for the restart, during which it reports no target. With its priority of 0, it would
+    /// otherwise become the source of a substitute while its PostgreSQL is down.
     /// </summary>
     private static Decision? GiveUpTarget(NodeView view, Vacancy vacancy, Stand stand)
     {
@@ -85,10 +87,11 @@ internal static class ElectionDecisions
             return null;
         Stand withoutTarget = stand with { FailoverPriority = PriorityWithoutTarget(view) };
         Vacancy restarted = vacancy with { Stands = vacancy.Stands.SetItem(view.Self, withoutTarget) };
-        return ElectionRules.Judge(view.State, vacancy).Winner is null
-            && ElectionRules.Judge(view.State, restarted).Winner?.Node == view.Self
-            ? restart
-            : null;
+        if (ElectionRules.Judge(view.State, vacancy).Winner is not null
+            || ElectionRules.Judge(view.State, restarted).Winner?.Node != view.Self)
+            return null;
+        WithdrawFromElection withdrawal = new(vacancy.Id, view.Self, "PostgreSQL restarts without its recovery target");
+        return restart with { Effects = [new Propose(withdrawal), .. restart.Effects] };
     }
 
     /// <summary>The answer can take this member out of the synchronous set, which the election must know first.</summary>

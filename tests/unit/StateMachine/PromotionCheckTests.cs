@@ -131,6 +131,26 @@ public sealed class PromotionCheckTests
     }
 
     [Fact]
+    public void A_standby_that_restarts_without_its_target_is_not_the_source_of_a_substitute()
+    {
+        TestCluster cluster = Vacant(Quorum, otherIsSynchronous: true);
+        MemberReport plain = cluster.State.Members[B].Report;
+        var problem = new MemberProblem(ProblemCodes.RecoveryTarget, "held");
+        cluster.Accept(new TouchMember(B, plain with { Findings = ProblemList.Of(problem) }));
+        cluster.Accept(Proposed(TestCluster.Marked(cluster.View(B, Held))));
+        cluster.Accept(cluster.Stand("c", 4000));
+
+        Decision restart = NodeDecisions.Decide(TestCluster.Marked(cluster.View(B, Held)));
+        Assert.Contains(new RunAction(new RestartAction(null, null)), restart.Effects);
+        foreach (Propose proposal in restart.Effects.OfType<Propose>()) cluster.Accept(proposal.Command);
+        cluster.Accept(new TouchMember(B, plain));
+        Assert.Null(ElectionRules.Judge(cluster.State, cluster.Vacancy).Winner);
+
+        cluster.Accept(cluster.Stand("b", 5000));
+        Assert.Equal(B, cluster.State.Leader);
+    }
+
+    [Fact]
     public void A_switchover_to_a_standby_with_a_recovery_target_is_refused()
     {
         TestCluster cluster = TestCluster.Led("a", "b", "c").Upgraded();
