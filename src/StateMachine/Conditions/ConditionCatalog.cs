@@ -37,10 +37,7 @@ public sealed partial record ConditionKind(
     string Code, Severity Severity, Rank Rank, Copies Copies, HiddenBy HiddenBy, string Cause, string NextStep)
 {
     /// <summary>The next step, with the path of a page in place of each link.</summary>
-    public string PlainNextStep => Link().Replace(NextStep.Replace('`', '\''), static link =>
-        link.Groups["text"].Value == link.Groups["page"].Value
-            ? $"docs/{link.Groups["page"]}"
-            : $"{link.Groups["text"]} (docs/{link.Groups["page"]})");
+    public string PlainNextStep => Link().Replace(NextStep.Replace('`', '\''), "${text} (docs/${page})");
 
     [GeneratedRegex(@"\[(?<text>[^]]+)\]\((?<page>[^)]+)\)")]
     private static partial Regex Link();

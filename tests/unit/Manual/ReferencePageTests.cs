@@ -112,6 +112,11 @@ public sealed class ReferencePageTests
     }
 
     [Fact]
+    public void A_next_step_names_the_section_of_a_page() =>
+        Assert.All(ConditionCatalog.All, static kind =>
+            Assert.DoesNotMatch(@"docs/[\w-]+\.md(?!#)", kind.PlainNextStep));
+
+    [Fact]
     public void Every_alert_is_described()
     {
         SettingMap file = ConfigurationFiles.Parse(Read("packaging/prometheus/patroni-raft.rules.yml"), "rules", [])!;
