@@ -48,6 +48,8 @@ internal sealed partial class PseudoTerminal : IAsyncDisposable
         var watch = Stopwatch.StartNew();
         while (true)
         {
+            // The text is read last, so that it is complete if the output has ended.
+            bool hasEnded = reader.IsCompleted;
             string all = Text;
             int at = all.IndexOf(text, Math.Min(seen, all.Length), StringComparison.Ordinal);
             if (at >= 0)
@@ -55,8 +57,8 @@ internal sealed partial class PseudoTerminal : IAsyncDisposable
                 seen = at + text.Length;
                 return;
             }
-            if (reader.IsCompleted || watch.Elapsed > TimeSpan.FromSeconds(seconds))
-                throw new TimeoutException($"'{text}' was not shown{(reader.IsCompleted ? " before the end" : $" within {seconds} s")}:\n{all}");
+            if (hasEnded || watch.Elapsed > TimeSpan.FromSeconds(seconds))
+                throw new TimeoutException($"'{text}' was not shown{(hasEnded ? " before the end" : $" within {seconds} s")}:\n{all}");
             await Task.WhenAny(reader, Task.Delay(20));
         }
     }
