@@ -436,7 +436,7 @@ def proxy(walk):
     share_stock_units(walk)
     walk.do('patroni-raft proxy setup --replica-fallback primary && systemctl is-active haproxy', host='node3')
     await_proxy(walk)
-    walk.do('patroni-raft proxy setup --own-units', host='node3')
+    walk.text('patroni-raft proxy setup --own-units', host='node3')
     walk.do('! systemctl is-active haproxy pgbouncer', host='node3')
     await_proxy(walk)
 
